@@ -98,11 +98,11 @@ extension ActorCluster {
                     JobRunner(name, options, code, local, localStatus, replica, registry, jobs)
                 }
                 try context.spawn("job-drain", options: SpawnOptions(shutdown: .infinite)) {
-                    StopStep(local: local) { _ in
+                    StopStep {
                         // A shutdown stops the kinds one after another, and all must begin their grace now.
                         if local.system.shutdownPlan != nil { jobs.stops.publish(()) }
                         // The runner has the deadlines.
-                        try await runner.ask(timeout: .seconds(Int32.max)) { .drain($0) }
+                        try? await runner.ask(timeout: .never) { .drain($0) }
                     }
                 }
             }
@@ -112,12 +112,5 @@ extension ActorCluster {
         }
         actors.durable.owner.send(.runsJobs)
         ActorHandle(actors.supervisor).watch { _ in supervisor.stop() }
-    }
-
-    /// Ends this server's attempts and releases their claims, while the cluster's actors still run.
-    func stopJobs() async {
-        let supervisors = jobs.kinds.withLock { $0.compactMap(\.supervisor) }
-        for supervisor in supervisors { supervisor.stop() }
-        for supervisor in supervisors { _ = await supervisor.terminatedRegardless() }
     }
 }

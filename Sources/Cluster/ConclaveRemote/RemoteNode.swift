@@ -65,6 +65,8 @@ package final class RemoteNode: Sendable {
         directory.exports.serve(directory.export(actor).export, as: service)
     }
 
+    package func stopServing(_ service: UInt8) { directory.exports.serve(nil, as: service) }
+
     /// The actor that `server` serves under this number. Ask again after each `associated` event.
     package func service<Message: Codable>(_ service: UInt8, at server: NodeID, of type: Message.Type)
         -> ActorRef<Message>
@@ -85,6 +87,11 @@ package final class RemoteNode: Sendable {
 
     /// Sorted by server.
     package var traffic: [RemoteTraffic] { directory.peers.compactMap(\.traffic) }
+
+    /// The actors that have a large message on its way to `server`. Messages of other senders can overtake theirs.
+    package func sendersOfLargeMessages(to server: NodeID) -> [ActorHandle?] {
+        directory.peer(server)?.session?.state.withLock { $0.queue.sendersInLanes } ?? []
+    }
 
     /// The number of living actors that have an address.
     package var exportCount: Int { directory.exports.count }

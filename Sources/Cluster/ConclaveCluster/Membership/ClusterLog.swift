@@ -107,6 +107,8 @@ struct ClusterLog {
             local.log(.info, text, ["peer": "\(membership.server)"])
         }
         for membership in new.memberships where old.membership(epoch: membership.epoch)?.phase != membership.phase {
+            // `Handover` has logged the notice.
+            if membership.phase == .retiring, localStatus.isClosing(membership.server) { continue }
             let (level, text): (LogLine.Level, String) =
                 switch membership.phase {
                 case .active: (.info, "has joined")

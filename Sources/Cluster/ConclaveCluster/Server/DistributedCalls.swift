@@ -45,15 +45,7 @@ package final class DistributedCalls: Sendable {
 
     /// Makes a shutdown drain the calls before it stops `host`, which answers them. Returns false if one has begun.
     package func drain<Message>(before host: ActorRef<Message>) -> Bool {
-        // A shutdown stops the younger actor first.
-        let step = try? ActorOrigin.library.marking {
-            try local.system.spawn(options: SpawnOptions(shutdown: .infinite)) { [self] in
-                StopStep(local: local) { [self] _ in if local.system.shutdownPlan != nil { await drain() } }
-            }
-        }
-        guard let step else { return false }
-        ActorHandle(host).watch { _ in step.stop() }
-        return true
+        local.addShutdownStep(for: ActorHandle(host)) { await self.drain() }
     }
 
     /// Refuses new calls, and waits for the accepted ones. All callers share the deadline of the first.
@@ -68,13 +60,8 @@ package final class DistributedCalls: Sendable {
             state.deadlines = deadlines
             return deadlines.toEnd
         }
-        guard count > 0 else { return }
-        // In a task of its own, because a cancelled caller stops gracefully too.
-        let wait = Task(executorPreference: local.system.taskExecutor) { [self] in
-            while count > 0, now < deadline {
-                do { try await local.system.clock.sleep(for: .milliseconds(10)) } catch { return }
-            }
+        while count > 0, now < deadline {
+            do { try await local.system.clock.sleep(for: .milliseconds(10)) } catch { return }
         }
-        await wait.value
     }
 }

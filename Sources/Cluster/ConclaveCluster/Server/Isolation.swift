@@ -38,7 +38,7 @@ struct Isolation {
         let twin = context.system.makeTwin(with: .upTo(use.budget))
         // A killed step does not run, and neither does one that fails to start.
         ActorHandle(context.myself).watch { _ in Task { await twin.shutdown() } }
-        try context.spawn(nil) { StopStep(local: local) { _ in await twin.shutdown() } }
+        try context.spawn(nil) { StopStep { await twin.shutdown() } }
         self.twin = twin
         return twin
     }

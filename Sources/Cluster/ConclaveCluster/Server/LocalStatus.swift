@@ -10,6 +10,8 @@ final class LocalStatus: Sendable {
         var lease: Lease
         /// The process of each associated peer.
         var peers: [NodeID: UInt64] = [:]
+        /// The processes that stop gracefully, with their epochs. Each stays until its server has a new one.
+        var closing: [NodeID: (process: UInt64, epoch: UInt64)] = [:]
         var isStopped = false
         /// Why Raft stopped.
         var failure: ExitReason?
@@ -38,6 +40,19 @@ final class LocalStatus: Sendable {
     /// Whether `PeerLinks.remote` can resolve an address of this process to a live reference.
     func reaches(_ server: NodeID, process: UInt64) -> Bool {
         process == (server == local.id ? local.process : shared.withLock { $0.peers[server] })
+    }
+
+    /// Whether the server's last known process stops gracefully, or has done so.
+    func isClosing(_ server: NodeID) -> Bool { shared.withLock { $0.closing[server] != nil } }
+
+    /// Whether the member may take names and singletons.
+    func isActive(_ member: MembershipEntry) -> Bool {
+        member.phase == .active && shared.withLock { $0.closing[member.server]?.process } != member.process
+    }
+
+    /// Whether this server can pass messages and singletons to the member.
+    func isOpen(_ member: MembershipEntry) -> Bool {
+        isActive(member) && reaches(member.server, process: member.process)
     }
 
     /// The error of a call that got no answer.

@@ -6,6 +6,9 @@ import RaftCore
 
 // What a simulation reads from a server between two of its steps. No other thread may run actors meanwhile.
 extension ActorCluster {
+    /// Makes the other servers take this one for a release that cannot read `PeerMessage.closing`.
+    package func passForOlderRelease() { remote.stopServing(PeerMessage.closingService) }
+
     /// What the durable actors and jobs wait for, according to this server's replica.
     package struct Agenda {
         /// Whether an attempt runs on this server, and its result can be committed.

@@ -142,7 +142,7 @@ extension LocalReplica {
             return ClusterStatus.Member(
                 id: member,
                 isVoter: configuration.isVoter(member),
-                isActive: ownership.membership(of: member)?.phase == .active
+                isActive: ownership.membership(of: member).map(localStatus.isActive) == true
                     && (member != local.id || localStatus.epoch != nil),
                 isConnected: member == local.id || traffic.process != nil,
                 isEncrypted: member == local.id ? raft.encryption != .off : isEncrypted,

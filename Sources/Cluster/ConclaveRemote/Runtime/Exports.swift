@@ -86,7 +86,7 @@ final class Exports: Sendable {
         }
     }
 
-    func serve(_ export: UInt64, as service: UInt8) { state.withLock { $0.services[UInt64(service)] = export } }
+    func serve(_ export: UInt64?, as service: UInt8) { state.withLock { $0.services[UInt64(service)] = export } }
 
     /// Returns the actor's address. Calls `makeAddress` if it has none.
     func add(_ actor: ActorHandle, _ recipient: (any Recipient)?, isClaim: Bool, makeAddress: (UInt64) -> RemoteAddress)

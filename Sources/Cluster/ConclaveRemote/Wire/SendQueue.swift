@@ -47,6 +47,9 @@ struct SendQueue<Sender: Equatable & Sendable> {
 
     var sizeBytes: Int { smallBytesAppended - smallBytesSent + laneBytes }
 
+    /// The senders whose records a small one could overtake.
+    var sendersInLanes: [Sender] { lanes.map(\.sender) }
+
     /// The bytes that count against a limit for this record.
     ///
     /// Small records and lanes count separately, so that a large message takes no capacity from other senders. The

@@ -128,7 +128,7 @@ private struct RouterWorld {
         let beganAt = drainBeganAt ?? now
         drainBeganAt = beganAt
         discardedCount = 0
-        core.beginDrain(nil, at: now)
+        core.beginDrain(DrainLimit(deadline: nil, needsMajorityAt: beganAt + Self.times.lease, at: now))
         core.checkDrain(at: now, hasMajority: hasMajority, hasFailed: hasFailed)
         endBatch()
         let givesUp = hasFailed || !hasMajority && now >= beganAt + Self.times.lease

@@ -46,19 +46,18 @@ import Testing
         #expect(hasAll, "\(world.ledger.now.numbers.count) arrived")
     }
 
-    @Test("what a stopping host sends during the move reaches the new instance")
+    @Test("what a stopping host sends while its instance ends reaches the new instance")
     func duringMove() throws {
-        let world = try CounterCluster()
-        let host = try world.cluster(world.host)
-        let router = try world.router(world.host)
-        try world.simulation.run {
-            async let stopped: Void = host.stop()
-            while host.status.members.allSatisfy(\.isActive) { await world.simulation.sleep(for: .microseconds(50)) }
-            await world.simulation.sleep(for: .microseconds(200))
-            router.send(.add(7))
-            await stopped
+        let world = try StopWorld(3)
+        let router = world[1].workers[0]
+        try world.end(.stop) {
+            await world.simulation.sleep(for: .milliseconds(100))
+            let own = try world.cluster(1).status.members[0]
+            #expect(!own.isActive && world.tally["saved"] == 0)
+            router.send(7)
         }
-        try world.wait(.milliseconds(50)) { world.ledger.now.numbers == [7] }
+        try world.simulation.advance(by: .milliseconds(50))
+        #expect(world.tally["handled"] == 1)
     }
 
     @Test("each message that a stop cannot pass on is a dead letter", .proves("unique-17"), arguments: [false, true])

@@ -80,18 +80,4 @@ import Testing
         elected.heard(from: NodeID(2), at: ms(4200))
         #expect(suspicion(&elected, silentSince: 5000) == 5400)
     }
-
-    @Test("each step of a graceful stop has a deadline, but leaving waits for singletons", .proves("unique-11"))
-    func gracefulStop() {
-        var stop = GracefulStop(times: times, at: 0)
-        var facts = GracefulStop.Facts(phase: .retiring, runsSingletons: true, shouldPassLeadership: true)
-        #expect(stop.advance(facts, at: ms(999)) == nil)
-        #expect(stop.advance(facts, at: ms(1000)) == .stoppingSingletons)
-        #expect(stop.advance(facts, at: ms(5000)) == nil)
-        facts.runsSingletons = false
-        #expect(stop.advance(facts, at: ms(5000)) == .leaving)
-        #expect(stop.advance(facts, at: ms(5999)) == nil)
-        #expect(stop.advance(facts, at: ms(6000)) == .passingLeadership)
-        #expect(stop.advance(facts, at: ms(7000)) == .done)
-    }
 }

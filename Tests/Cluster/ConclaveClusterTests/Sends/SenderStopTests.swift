@@ -79,15 +79,15 @@ import Testing
     }
 
     @Test(
-        "a stop waits half a lease at each step for a stuck singleton",
-        .proves("unique-17"),
+        "a stop waits up to its limit for a stuck singleton",
+        .proves("unique-17", "unique-20"),
         arguments: Stop.allCases
     )
     func stuckSingleton(stop: Stop) throws {
         let world = try SendWorld(.remoteSingleton, pace: .seconds(1000))
         try send(10, in: world)
         try world.simulation.advance(by: .seconds(5))
-        #expect(try time(of: stop, in: world) < .milliseconds(stop == .cluster ? 2300 : 1300))
+        #expect(try time(of: stop, in: world).components.seconds == (stop == .cluster ? 30 : 26))
         try world.simulation.advance(by: .milliseconds(50))
         #expect(world.deadLetters == 5)
     }
@@ -101,12 +101,12 @@ import Testing
         #expect(try world.handled().count + world.deadLetters == 200)
     }
 
-    @Test("a router leaves a local singleton the time to finish its mailbox", .proves("unique-17"))
+    @Test("a local singleton uses the time of a shutdown, but not its end", .proves("unique-17"))
     func timeForMailbox() throws {
         let world = try SendWorld(.singleton, mailbox: .bounded(32, overflow: .suspendSender))
         try send(300, in: world)
-        #expect(try time(of: .shutdown, in: world) < .seconds(28))
-        #expect(try world.handled().count > 120)
+        #expect(try time(of: .shutdown, in: world) < .seconds(27))
+        #expect(try world.handled().count >= 130)
     }
 
     @Test("a producer that outruns a singleton neither holds up a stop nor loses messages", .proves("mail-14"))

@@ -13,6 +13,13 @@ final class JobRegistry: Sendable {
 
     init(process: UInt64) { self.process = process }
 
+    /// Ends this server's attempts and releases their claims. The cluster's actors must still run.
+    func drain() async {
+        let supervisors = kinds.withLock { $0.compactMap(\.supervisor) }
+        for supervisor in supervisors { supervisor.stop() }
+        for supervisor in supervisors { _ = await supervisor.terminatedRegardless() }
+    }
+
     /// The process is a random number. So a cluster that is restored from a backup repeats no key.
     func nextKey() -> String {
         String(process, radix: 16) + "-" + String(lastJob.add(1, ordering: .relaxed).newValue, radix: 16)

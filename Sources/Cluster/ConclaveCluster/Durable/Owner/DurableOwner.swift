@@ -113,7 +113,9 @@ struct DurableOwner: Behavior {
             if let result = runners.ended(runnerState, reason) { core.ran(result, at: time.now) }
         case .proposed(let lane, let result): core.proposed(lane: lane, result, at: time.now)
         case .checked(let number, let results): core.checked(number, results, at: time.now)
-        case .remote(let event): if case .lost(let server, _) = event { core.connectionLost(to: server) }
+        case .remote(.lost(let server, _)): core.connectionLost(to: server)
+        // A router gives up its calls with their connection.
+        case .remote(.associated(let server, _)): shutdownWait?.routers.removeAll { $0.server == server }
         case .check: follow(context.myself)
         case .tick:
             let count = ticker.ticked()

@@ -123,7 +123,7 @@ struct RouterCore {
         from sender: ServerProcess,
         at now: Nanoseconds
     ) {
-        drainLimit?.recordOutcome(at: now)
+        drainLimit?.recordProgress(at: now)
         guard var pending = pendingCalls.removeValue(forKey: number) else { return }
         let id = pending.route
         guard pending.isInFlight, let route = routes.index(forKey: id), routes.values[route].isAimed(at: sender) else {
@@ -215,10 +215,7 @@ struct RouterCore {
 
     // MARK: Stopping
 
-    /// - Parameter shutdown: nil if only the cluster stops.
-    mutating func beginDrain(_ shutdown: ActorSystem.ShutdownPlan?, at now: Nanoseconds) {
-        if drainLimit == nil { drainLimit = DrainLimit(shutdown, lease: times.lease, at: now) }
-    }
+    mutating func beginDrain(_ limit: DrainLimit) { drainLimit = limit }
 
     /// Call this at each tick while a stop waits for the calls.
     mutating func checkDrain(at now: Nanoseconds, hasMajority: Bool, hasFailed: Bool) {

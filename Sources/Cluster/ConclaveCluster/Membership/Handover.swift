@@ -1,0 +1,192 @@
+import Conclave
+import ConclaveClusterState
+import ConclaveRaft
+import ConclaveRemote
+import RaftCore
+
+/// The membership actor's part in graceful stops: the steps of its own server, and the answers to other servers.
+///
+/// A server that stops *closes*: it tells its peers, whose routers then pause and report `drained`. That needs no
+/// commit, and its durable actors keep running. An older release cannot read that notice. Beside one, the server also
+/// commits `retire`, which pauses the routers too, but moves its durable actors at once.
+struct Handover {
+    /// What `GracefulStop` asks for, in this order.
+    enum Step: Comparable, Sendable {
+        /// Done when no router sends to this server's singletons any more.
+        case close
+        /// Both are done when no singleton runs here.
+        case endSingletons, dropMail
+        case leave
+        case passLeadership
+    }
+
+    typealias MembershipContext = Context<MembershipActor.Message>
+
+    private let local: LocalServer
+    private let localStatus: LocalStatus
+    private let replica: LocalReplica
+    private let links: PeerLinks
+    /// Nil until this server closes.
+    private(set) var step: Step?
+    private var reply: Reply<Void>?
+    private var olderPeers: [ServerProcess] = []
+    /// The attempts to pass on the leadership.
+    private var transfer = (count: 0, nextAt: Nanoseconds(0))
+    /// The last epoch of this server that each server has drained.
+    private var drainedBy: [NodeID: UInt64] = [:]
+    /// The last epoch of each server that this one has drained, and reported in the current association.
+    private var drainedFor: [NodeID: UInt64] = [:]
+
+    init(_ local: LocalServer, _ localStatus: LocalStatus, _ replica: LocalReplica, _ links: PeerLinks) {
+        self.local = local
+        self.localStatus = localStatus
+        self.replica = replica
+        self.links = links
+    }
+
+    var isLeaving: Bool { step.map { $0 >= .leave } ?? false }
+
+    var reachesOlderPeer: Bool { olderPeers.contains { localStatus.reaches($0.server, process: $0.process) } }
+
+    // MARK: Events
+
+    mutating func take(
+        _ step: Step,
+        _ reply: Reply<Void>,
+        _ singletons: Singletons,
+        _ context: borrowing MembershipContext
+    ) {
+        let isFirst = exchange(&self.step, with: step) == nil
+        self.reply = reply
+        // A wait that is given up at once may not have begun its step.
+        if isFirst { close(singletons, context) }
+        switch step {
+        case .close, .passLeadership: break
+        case .endSingletons: singletons.tellHosts(.handOver)
+        case .dropMail: singletons.tellHosts(.dropMail)
+        case .leave:
+            singletons.closeRoutes()
+            localStatus.shared.withLock { $0.lease.surrender() }
+        }
+    }
+
+    private func close(_ singletons: Singletons, _ context: borrowing MembershipContext) {
+        recordClosing(local.own, epoch: localStatus.epoch ?? 0)
+        singletons.tellHosts(.watch)
+        for (server, process) in localStatus.shared.withLock({ $0.peers }).sorted(by: { $0.key < $1.key }) {
+            announce(to: ServerProcess(server: server, process: process), context)
+        }
+    }
+
+    /// Does nothing unless this server has closed.
+    private func announce(to peer: ServerProcess, _ context: borrowing MembershipContext) {
+        guard let own = localStatus.shared.withLock({ $0.closing[local.id] }) else { return }
+        let service = RemoteAddress(
+            server: peer.server,
+            process: peer.process,
+            export: UInt64(PeerMessage.closingService)
+        )
+        context.run { [inbox = links.remote.inbox(at: peer.server), server = local.id.rawValue] in
+            guard try await inbox.ask(timeout: .never, { .isAlive(service, $0) }) else { return false }
+            try await inbox.sendWhenRoom(.closing(server: server, process: own.process, epoch: own.epoch))
+            return true
+        } then: { result in
+            switch result {
+            // The log also reaches a peer whose queue is full.
+            case .success(false), .failure(AskError.mailboxFull), .failure(is RemoteError): .olderPeer(peer)
+            // The next association repeats the notice.
+            case .success(true), .failure: .check
+            }
+        }
+    }
+
+    mutating func recordOlder(_ peer: ServerProcess) { if !olderPeers.contains(peer) { olderPeers.append(peer) } }
+
+    func recordClosing(_ process: ServerProcess, epoch: UInt64) {
+        let earlier = localStatus.shared.withLock {
+            $0.closing.updateValue((process.process, epoch), forKey: process.server)
+        }
+        if earlier == nil { local.log(.info, "\(process.server) is stopping", ["peer": "\(process.server)"]) }
+    }
+
+    mutating func recordDrained(by server: NodeID, epoch: UInt64) { drainedBy[server] = epoch }
+
+    /// - Parameter process: nil if the association has ended.
+    mutating func associationChanged(with server: NodeID, process: UInt64?, _ context: borrowing MembershipContext) {
+        drainedFor[server] = nil
+        guard let process else { return }
+        localStatus.shared.withLock { if $0.closing[server]?.process != process { $0.closing[server] = nil } }
+        announce(to: ServerProcess(server: server, process: process), context)
+    }
+
+    // MARK: After each batch
+
+    /// Tells the servers that stop that this one's routers are paused. The report follows their messages on the wire.
+    mutating func reportDrained(
+        _ ownership: Ownership,
+        _ singletons: Singletons,
+        _ context: borrowing MembershipContext
+    ) {
+        var stopping = localStatus.shared.withLock { $0.closing }
+        for member in ownership.memberships where member.phase == .retiring {
+            stopping[member.server] = (member.process, member.epoch)
+        }
+        for (server, (process, epoch)) in stopping.sorted(by: { $0.key < $1.key }) where drainedFor[server] != epoch {
+            guard localStatus.reaches(server, process: process), singletons.areDrained(for: server) else { continue }
+            drainedFor[server] = epoch
+            guard server != local.id else {
+                drainedBy[server] = epoch
+                continue
+            }
+            // If this fails, the association has ended. The next one repeats the report.
+            context.run { [inbox = links.remote.inbox(at: server), own = local.id.rawValue] in
+                try await inbox.sendWhenRoom(.drained(server: own, epoch: epoch))
+            } then: { _ in
+                .check
+            }
+        }
+    }
+
+    /// Answers `GracefulStop` if the current step is done.
+    mutating func advance(_ ownership: Ownership, _ singletons: Singletons, _ context: borrowing MembershipContext) {
+        guard let step, reply != nil else { return }
+        let own = ownership.membership(of: local.own)
+        let isDone =
+            switch step {
+            case .close: !singletons.isRunningAny || senders(in: ownership).allSatisfy { drainedBy[$0] == own?.epoch }
+            case .endSingletons, .dropMail: !singletons.isRunningAny
+            case .leave: own == nil || !mayCommit
+            case .passLeadership: own != nil || !transferLeadership(ownership, context.myself)
+            }
+        if isDone { reply.take()?() }
+    }
+
+    private func senders(in ownership: Ownership) -> [NodeID] {
+        ownership.memberships.filter { $0.phase != .suspended && localStatus.reaches($0.server, process: $0.process) }
+            .map(\.server)
+    }
+
+    /// False without a majority, and as soon as too many voters have stopped gracefully.
+    private var mayCommit: Bool {
+        let voters = replica.raft.status.current.voters
+        let stoppedCount = localStatus.shared.withLock { shared in
+            voters.count { $0 != local.id && shared.closing[$0] != nil && shared.peers[$0] == nil }
+        }
+        return localStatus.hasMajority && 2 * stoppedCount < voters.count
+    }
+
+    /// Returns false unless this server leads, and another voter could.
+    private mutating func transferLeadership(_ ownership: Ownership, _ myself: ActorRef<MembershipActor.Message>)
+        -> Bool
+    {
+        let raft = replica.raft.status.current
+        let successors = raft.voters.filter { ownership.membership(of: $0).map(localStatus.isActive) == true }
+        guard raft.role == .leader, !successors.isEmpty else { return false }
+        guard local.now >= transfer.nextAt else { return true }
+        // Raft knows which voter has the longest log, but not which one stops too.
+        let target = successors.count == raft.voters.count - 1 ? nil : successors[transfer.count % successors.count]
+        transfer = (transfer.count + 1, local.now + local.times.proposalRetry)
+        replica.raft.administrate(.transferLeadership(to: target), AdminCompletion { _ in myself.send(.check) })
+        return true
+    }
+}

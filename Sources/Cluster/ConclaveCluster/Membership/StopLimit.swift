@@ -1,0 +1,85 @@
+import Conclave
+import ConclaveClusterState
+
+/// Applies `DrainLimit` to each wait of a graceful stop. Any thread may use it.
+final class StopLimit: Sendable {
+    enum Part { case program, references, membership }
+
+    private struct State {
+        var beganAt: Nanoseconds?
+        var deadlines: [Part: Nanoseconds] = [:]
+    }
+
+    private static let checkInterval = Duration.milliseconds(100)
+
+    private let local: LocalServer
+    private let localStatus: LocalStatus
+    private let state = Guarded(State())
+
+    init(_ local: LocalServer, _ localStatus: LocalStatus) {
+        self.local = local
+        self.localStatus = localStatus
+    }
+
+    /// Returns the limit of a wait that begins now. The first call in a shutdown fixes the part's deadline.
+    @discardableResult
+    func begin(_ part: Part, waitsForMajority: Bool = false) -> DrainLimit {
+        let now = local.now
+        let deadline = DrainLimit.deadline(in: local.system.shutdownPlan, lease: local.times.lease, at: now)
+        return state.withLock { state in
+            let beganAt = state.beganAt ?? now
+            state.beganAt = beganAt
+            state.deadlines[part] = state.deadlines[part] ?? deadline
+            let needsMajorityAt = waitsForMajority ? .max : beganAt + local.times.lease
+            return DrainLimit(deadline: state.deadlines[part], needsMajorityAt: needsMajorityAt, at: now)
+        }
+    }
+
+    /// Waits for `work`. Cancels it and returns false if the stop must go on.
+    ///
+    /// - Parameters:
+    ///   - patience: how long `progress` may stay the same, even within a shutdown's time.
+    ///   - progress: without a time limit, it must change within 30 s.
+    @discardableResult
+    func wait(
+        in part: Part,
+        needsMajority: Bool = true,
+        patience: Nanoseconds = .max,
+        progress: @escaping @Sendable () -> UInt64 = { 0 },
+        isHopeless: @escaping @Sendable () -> Bool = { false },
+        for work: @escaping @Sendable () async -> Void
+    ) async -> Bool {
+        let first = begin(part, waitsForMajority: !needsMajority)
+        return await withTaskGroup(of: Bool.self) { group in
+            group.addTask {
+                await work()
+                return true
+            }
+            group.addTask { [self] in
+                var limit = first
+                var latest = progress()
+                while !isHopeless(), (try? await local.system.clock.sleep(for: Self.checkInterval)) != nil {
+                    let now = local.now
+                    if exchange(&latest, with: progress()) != latest { limit.recordProgress(at: now) }
+                    // A shutdown may have followed the call of `stop`.
+                    limit.deadline = begin(part).deadline
+                    let hasMajority = localStatus.hasMajority
+                    let reason = limit.reasonToGiveUp(
+                        at: now,
+                        hasMajority: hasMajority,
+                        hasFailed: localStatus.isStopped
+                    )
+                    if reason != nil || now.since(limit.progressAt) >= patience { break }
+                }
+                return false
+            }
+            defer { group.cancelAll() }
+            return await group.next() == true
+        }
+    }
+}
+
+extension Duration {
+    /// The timeout of an ask whose wait has another limit.
+    static var never: Duration { .seconds(Int32.max) }
+}

@@ -1,0 +1,197 @@
+import ConclaveCluster
+import ConclaveSimulation
+import ConclaveTestSupport
+import Testing
+
+/// The order of a graceful stop, and what its peers see. All times are virtual.
+@Suite(.admitted(.computing)) struct StopOrderTests {
+    private typealias World = StopWorld
+    private typealias Worker = StopWorld.Worker
+    private typealias Ledger = StopWorld.Ledger
+
+    @Test("a singleton's backlog costs no hook of an older actor", .proves("unique-20"), arguments: [nil, 60])
+    func olderActor(timeout: Int?) throws {
+        let world = try World(1) { cluster, tally in
+            let options = World.options(capacity: timeout == nil ? 200 : nil, timeout: timeout)
+            let worker = try cluster.singleton("w", options: options) { _ in Worker(tally: tally) }
+            try await cluster.register(cluster.system.spawn { Worker(tally: tally) }, as: "named")
+            return World.Program(workers: [worker])
+        }
+        world[1].send(1000)
+        #expect(try world.end(.shutdown) < .seconds(27))
+        #expect(world.tally["saved"] == 2)
+    }
+
+    @Test(
+        "a stop waits for the messages that a peer has sent to stalled disks",
+        .proves("durable-12"),
+        arguments: [false, true]
+    )
+    func stalledDisks(stopsLeader: Bool) throws {
+        let world = try World(3)
+        let sender = try world[world.leader % 3 + 1]
+        let stopping = try stopsLeader ? world.leader : (world.leader + 1) % 3 + 1
+        try world.simulation.run {
+            async let stop: Void = {
+                await world.simulation.sleep(for: .seconds(1))
+                for id in world.servers.servers { world.servers.machine(of: id).hangDisk(for: .seconds(4)) }
+                await world.servers.stop(NodeID(stopping))
+            }()
+            for number in 0..<400 {
+                try await sender.ledgers?.sendWhenRoom(.to("k\(number % 12)", .add))
+                await world.simulation.sleep(for: .milliseconds(20))
+            }
+            await stop
+        }
+        #expect(try world.stored() == 400)
+    }
+
+    @Test("an idle singleton moves at once, while another has a backlog", .proves("unique-19"))
+    func idleSingleton() throws {
+        let world = try World(3) { cluster, tally in
+            let busy = try cluster.singleton("busy") { _ in Worker(tally: tally) }
+            let idle = try cluster.singleton("idle") { _ in
+                Worker(tally: tally, name: "served", pace: .zero, hook: .zero)
+            }
+            return World.Program(workers: [busy, idle])
+        }
+        for number in 0..<200 { world[1].workers[0].send(number) }
+        try world.end(.stop) {
+            await world.simulation.sleep(for: .milliseconds(10))
+            world[2].workers[1].send(0)
+            await world.simulation.sleep(for: .milliseconds(100))
+            #expect(world.tally["served"] == 1)
+            let members = try world.cluster(2).status.members
+            #expect(members.map(\.isActive) == [false, true, true])
+        }
+        #expect(world.tally["handled"] == 200)
+    }
+
+    @Test("a stop waits for the messages of peers that wait for room", .proves("unique-12", "unique-13"))
+    func waitingForRoom() throws {
+        let world = try World(3, options: World.options(capacity: 100), pace: .milliseconds(100))
+        for id: UInt64 in 2...3 { world[id].send(300) }
+        try world.simulation.advance(by: .milliseconds(500))
+        try world.end(.stop)
+        #expect(world.tally["saved"] == 1)
+        try world.simulation.advance(by: .seconds(60))
+        #expect(world.tally["handled"] == 600)
+    }
+
+    @Test("a large message on a thin link reaches the singleton that stops", .proves("unique-12"))
+    func largeMessage() throws {
+        let world = try CounterCluster()
+        let sender = world.others(than: world.host)[0]
+        world.servers.limitBandwidth(from: sender, to: world.host, bitsPerSecond: 2_000_000)
+        try world.router(sender).send(.measure(Array(repeating: 1, count: 600_000)))
+        try world.simulation.advance(by: .milliseconds(100))
+        try world.simulation.run { await world.servers.stop(world.host) }
+        #expect(world.ledger.now.numbers == [600_000])
+    }
+
+    @Test("beside an older release, a stop moves a busy singleton and loses nothing", .proves("unique-12", "unique-19"))
+    func olderPeer() throws {
+        let world = try World(3) { cluster, tally in
+            if cluster.id == NodeID(2) { cluster.passForOlderRelease() }
+            let ledgers = try cluster.host(Ledger.self)
+            let book: @Sendable (Int) async throws -> Void = { _ in _ = try await ledgers.ask("k0") { .book($0) } }
+            let worker = try cluster.singleton("w") { _ in Worker(tally: tally, pace: .milliseconds(10), each: book) }
+            return World.Program(workers: [worker])
+        }
+        let older = world[2].workers[0]
+        try world.end(.shutdown) {
+            for number in 0..<200 {
+                try await older.sendWhenRoom(number)
+                await world.simulation.sleep(for: .milliseconds(2))
+            }
+        }
+        #expect(try world.stored() == 200)
+    }
+
+    @Test("the last server does not wait for a majority that has stopped", .proves("unique-20"))
+    func lastServer() throws {
+        let world = try World(3)
+        for id: UInt64 in 1...3 { #expect(try world.end(.stop, [id]) < .milliseconds(300)) }
+    }
+
+    @Test("a router waits for a connection that opens again", .proves("unique-17"))
+    func reconnection() throws {
+        let world = try World(3)
+        world.servers.disconnect(NodeID(1), NodeID(2))
+        while try world.cluster(2).status.members[0].isConnected {
+            try world.simulation.advance(by: .microseconds(100))
+        }
+        world[2].send(10)
+        try world.end(.stop, [2])
+        #expect(world.tally["handled"] == 10)
+    }
+
+    @Test(
+        "a server ends although a named actor awaits its stop or its removal",
+        arguments: [false, true]
+    )
+    func awaitedByNamedActor(removes: Bool) throws {
+        let world = try World(3) { cluster, tally in
+            let named = try cluster.system.spawn(options: World.options(capacity: nil)) {
+                Worker(
+                    tally: tally,
+                    each: { _ in removes ? try await cluster.remove(cluster.id) : await cluster.stop() }
+                )
+            }
+            try await cluster.register(named, as: "named-\(cluster.id)")
+            return World.Program(workers: [named])
+        }
+        let cluster = try world.cluster(1)
+        world[1].send(1)
+        _ = try world.simulation.run(deadline: .seconds(15)) { try await cluster.terminated() }
+    }
+
+    @Test("no actor gets a name after the named actors have stopped", .proves("unique-14"))
+    func lateName() throws {
+        let world = try World(1) { cluster, _ in World.Program(ledgers: try cluster.reference(to: Ledger.self)) }
+        let cluster = try world.cluster(1)
+        let actor = try cluster.system.spawn { Worker(tally: world.tally) }
+        world[1].add(1)
+        try world.end(.stop) {
+            await world.simulation.sleep(for: .seconds(1))
+            let error = await #expect(throws: ClusterError.self) { try await cluster.register(actor, as: "late") }
+            #expect(error?.reason == .stopped)
+        }
+    }
+
+    @Test("the system stops a router and a durable reference like its own actors")
+    func stoppedBySystem() throws {
+        let world = try World(1)
+        let system = try world.cluster(1).system
+        let router = world[1].workers[0]
+        let ledgers = try #require(world[1].ledgers)
+        try world.simulation.run {
+            system.stop(router)
+            system.stop(ledgers)
+            _ = try await (router.terminated(), ledgers.terminated())
+        }
+    }
+
+    @Test("on slow disks, writes share their syncs, and a singleton moves in a few", .proves("unique-12"))
+    func slowDisks() throws {
+        let world = try World(3)
+        if try world.leader == 1 {
+            try world.end(.stop, [1])
+            try world.servers.restart(NodeID(1))
+            try world.simulation.advance(by: .seconds(6))
+        }
+        let host = try #require(world.cluster(1).status.singletons.first?.server).rawValue
+        for id in world.servers.servers { world.servers.machine(of: id).slowDisk(by: .milliseconds(500)) }
+        let sender = world[host % 3 + 1]
+        try world.end(.stop, [host]) {
+            for _ in 0..<100 {
+                sender.send(1)
+                sender.add(2)
+                await world.simulation.sleep(for: .milliseconds(10))
+            }
+            await world.simulation.sleep(for: .seconds(4))
+        }
+        #expect(world.tally["handled"] == 100)
+        #expect(try world.stored() == 200)
+    }
+}
