@@ -22,11 +22,12 @@ package struct SimulateOptions: Equatable {
 
     package static var defaults: Self { Self() }
 
-    /// The profile `all` gives every third seed to `operators`, and every fourth of those to `slow`. A written plan
-    /// replaces their procedures.
+    /// The profile `all` gives every third seed to `operators`, and every fourth of those to `slow`. For durable
+    /// actors, it gives another fourth to `deploy`. A written plan replaces their procedures.
     func profile(of seed: UInt64) -> FaultProfile {
         guard plan == nil else { return profile.isLife ? .all : profile }
         guard profile == .all, workload != .actors, seed % 3 == 2 else { return profile }
+        if workload == .durable, seed % 12 == 5 { return .deploy }
         return seed % 12 == 11 ? .slow : .operators
     }
 

@@ -92,6 +92,9 @@ import Testing
         var options = SimulateOptions.defaults
         #expect((0..<3).map(options.profile(of:)) == [.all, .all, .operators])
         #expect(options.profile(of: 11) == .slow)
+        #expect(options.profile(of: 5) == .operators)
+        options.workload = .durable
+        #expect(options.profile(of: 5) == .deploy)
         options.plan = "plan"
         #expect(options.profile(of: 2) == .all)
     }

@@ -10,7 +10,7 @@ enum ToolSubcommands {
         OptionSpec(
             name: "--profile",
             placeholder: "NAME",
-            help: "calm, net, disk, operators, slow or all (default all)"
+            help: "calm, net, disk, operators, slow, deploy or all (default all)"
         ),
         OptionSpec(
             name: "--workload",
@@ -40,11 +40,13 @@ enum ToolSubcommands {
                   disk   killed processes; power failures that lose unsynced data; failing syncs and writes; disks that
                          are slow, hang, are full, flip a bit, write to the wrong place or lose synced data
                   all    both, and servers that are wiped, replaced, demoted for a while or asked to lead; every third
-                         seed has the profile operators or slow, except in the workload actors
+                         seed has the profile operators, slow or deploy, except in the workload actors
                   operators
                          a cluster is founded, grown, shrunk, moved, restored and recovered as the manual says, and its
                          servers are replaced; faults aim at the middle of each procedure
                   slow   like operators, with syncs of up to 1 s or round trips of 200 ms that are never repaired
+                  deploy the servers of an actor cluster are stopped gracefully and restarted, also on slow disks and
+                         across cut links; this profile has its own workload
 
         The run ends at the first seed that fails. Its faults are reduced to those that are needed, and written to a
         scenario file, with a trace and, if the history is not linearizable, an HTML timeline. --scenario runs this file

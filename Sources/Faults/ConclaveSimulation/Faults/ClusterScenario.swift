@@ -19,7 +19,7 @@ package struct ClusterScenario: Hashable, Sendable {
     package var clients: Int
     /// See `RaftRunOptions.drawsSettings`. The text then has `settings=seed`.
     package var drawsSettings: Bool
-    /// The profile of a run without a plan. The text then has `operators=seed`, or `operators=slow` for `slow`.
+    /// The profile of a run without a plan. The text then has `operators=` and its name, or `seed` for `operators`.
     package var life: FaultProfile?
     /// The text names it unless it is `register`.
     package var workload: WorkloadKind
@@ -62,7 +62,7 @@ extension ClusterScenario: CustomStringConvertible {
         var text = verdict.map { "# \($0)\n" } ?? ""
         text += "> cluster \(nodes) seed=\(seed) milliseconds=\(faultPhase.milliseconds)"
         if drawsSettings { text += " settings=seed" }
-        if let life { text += life == .slow ? " operators=slow" : " operators=seed" }
+        if let life { text += " operators=" + (life == .operators ? "seed" : life.rawValue) }
         text += (clients == RaftRunOptions().clients ? "" : " clients=\(clients)") + "\n"
         if workload != .register { text += "> workload \(workload.rawValue)\n" }
         if let planted { text += "> plant \(planted)\n" }
@@ -156,10 +156,13 @@ extension ClusterScenario: CustomStringConvertible {
                 guard value == "seed" else { throw TextError(line: line, "write settings=seed, or leave it out") }
                 drawsSettings = true
             case "operators":
-                guard value == "seed" || value == "slow" else {
-                    throw TextError(line: line, "write operators=seed or operators=slow, or leave it out")
+                life = ["seed": .operators, "slow": .slow, "deploy": .deploy][String(value)]
+                guard life != nil else {
+                    throw TextError(
+                        line: line,
+                        "write operators=seed, operators=slow or operators=deploy, or leave it out"
+                    )
                 }
-                life = value == "slow" ? .slow : .operators
             default: throw TextError(line: line, "'> cluster' has no setting '\(name.excerpt)'")
             }
         }

@@ -14,9 +14,11 @@ package enum FaultProfile: String, CaseIterable, Sendable {
     case operators
     /// Like `operators`, under a `LastingSlowness` and with the default times and limits.
     case slow
+    /// No plan, and a program of its own: operators stop and restart its servers. See `Deployments`.
+    case deploy
 
-    /// Whether the run is a `ClusterLife`, and so has no plan.
-    package var isLife: Bool { self == .operators || self == .slow }
+    /// Whether operators take the place of a plan.
+    package var isLife: Bool { self == .operators || self == .slow || self == .deploy }
     var hasNetworkFaults: Bool { self == .net || self == .all }
     var hasDiskFaults: Bool { self == .disk || self == .all }
 }

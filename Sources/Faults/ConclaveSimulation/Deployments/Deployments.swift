@@ -1,0 +1,259 @@
+internal import Conclave
+internal import ConclaveActorSimulation
+internal import ConclaveCluster
+internal import RaftCore
+
+/// A run without a plan: operators stop all servers gracefully and restart them, again and again.
+///
+/// They stop them one after another or all at once, mostly under load, and also on slow disks and across cut links.
+/// Each stop must end in time and run its hooks. `Bookings` checks the messages.
+struct Deployments: Sendable {
+    private enum Call: String, CaseIterable {
+        case stop, shutdown
+        case shutdownAfterMail = "shutdown-after-mail"
+    }
+
+    private let simulation: Simulation
+    private let options: RaftRunOptions
+    private let servers: SimulatedActorCluster<DeployedProgram>
+    private let bookings = Bookings()
+    private var random: SimulationRandom
+    private var counts: [String: Int] = [:]
+    private var hasLoad = true
+    /// The durable actors of the numbers before this one no longer change.
+    private var firstOpenNumber = 0
+    private var bookedCount = 0
+
+    init(_ simulation: Simulation, _ options: RaftRunOptions) throws {
+        self.simulation = simulation
+        self.options = options
+        var random = simulation.makeRandom()
+        let ids = (1...options.nodes).map { NodeID(UInt64($0)) }
+        let isUpgrade = Int.random(in: 0..<4, using: &random) == 0
+        let settings = DeployedProgram.Settings(
+            pace: .milliseconds(10 * Int.random(in: 0...2, using: &random)),
+            mailbox: Bool.random(using: &random) ? .unbounded : .bounded(8, overflow: .suspendSender),
+            hasJobs: Int.random(in: 0..<3, using: &random) > 0,
+            oldServers: Set(ids.filter { _ in isUpgrade && Bool.random(using: &random) })
+        )
+        if !settings.oldServers.isEmpty { counts["beside-older-release"] = 1 }
+        self.random = random
+        servers = try SimulatedActorCluster(simulation, servers: options.nodes) { [bookings] in
+            try await DeployedProgram($0, settings, bookings)
+        }
+    }
+
+    private var story: RunStory { servers.story }
+
+    /// The trace of a failure is the story.
+    func run() throws(RaftRunFailure) -> RaftRunReport {
+        if options.tellsStory || options.traceCapacity > 0 { story.begin() }
+        defer {
+            // The running actors refer to the simulation.
+            for id in servers.servers { servers.kill(id) }
+            try? simulation.advance(by: .seconds(1))
+        }
+        do {
+            let ended = try simulation.run(deadline: options.faultPhase + RaftRunOptions.overtime * options.nodes) {
+                var operators = self
+                try await waitForHealth()
+                repeat { try await operators.deploy() } while simulation.time < options.faultPhase
+                return operators
+            }
+            if let failure = simulation.lateFailure { throw failure }
+            return ended.report
+        } catch {
+            throw RaftRunFailure(error, in: simulation, trace: story.lines.map { $0 + "\n" }.joined())
+        }
+    }
+
+    private var report: RaftRunReport {
+        RaftRunReport(
+            seed: simulation.seed,
+            signature: simulation.signature,
+            virtualTime: simulation.time,
+            operations: bookings.lastNumber,
+            answered: bookedCount,
+            commits: servers.commitCount,
+            elections: servers.site.watch.counts.elections,
+            faults: Bookings.Round.Fault.allCases.reduce(0) { $0 + counts[$1.rawValue, default: 0] },
+            refusals: 0,
+            procedureCounts: counts,
+            story: options.tellsStory ? story.lines : []
+        )
+    }
+
+    // MARK: Operators
+
+    private mutating func deploy() async throws {
+        let isRolling = !oneIn(4)
+        let fault = oneIn(2) ? pick(Bookings.Round.Fault.allCases) : nil
+        hasLoad = !oneIn(8)
+        let names = [isRolling ? "one-after-another" : "all-at-once", fault?.rawValue, hasLoad ? nil : "without-load"]
+        for case let name? in names { record(name) }
+        bookings.begin(Bookings.Round(keepsMajority: isRolling && options.nodes > 2, fault: fault))
+        let ids = servers.servers.shuffled(using: &random)
+        if fault == .slowDisks {
+            let time = Duration.milliseconds(pick([50, 200, 500, 900]))
+            story.tell("> each sync takes \(time.milliseconds) ms")
+            for id in ids { servers.machine(of: id).slowDisk(by: time) }
+        }
+        for group in isRolling ? ids.map({ [$0] }) : [ids] {
+            try await stopUnderLoad(group)
+            servers.heal()
+            await pause(upTo: .seconds(1))
+            for id in group { try servers.restart(id) }
+            try await waitForHealth()
+        }
+        for id in ids { servers.machine(of: id).slowDisk(by: .zero) }
+        try await checkBookings()
+    }
+
+    private mutating func stopUnderLoad(_ group: [NodeID]) async throws {
+        // A server that waits for its own messages gives those of the others more time.
+        let spared = oneIn(2) && group.count < options.nodes ? group : []
+        let senders = servers.servers.filter { hasLoad && !spared.contains($0) }
+        try await withThrowingTaskGroup(of: Void.self) { producers in
+            for program in senders.compactMap(servers.program) {
+                producers.addTask { [self, seed = random.next()] in await produce(on: program, seed: seed) }
+            }
+            defer { producers.cancelAll() }
+            await pause(upTo: .milliseconds(300))
+            switch bookings.round.fault {
+            case .cutLinks: await cutLinks(of: group[0])
+            case .slowDisks: if oneIn(2) { stallDisks() }
+            case nil: break
+            }
+            try await withThrowingTaskGroup(of: Void.self) { stops in
+                for id in group {
+                    let call = pick(Call.allCases)
+                    record(call.rawValue)
+                    stops.addTask { [self] in try await stop(id, with: call) }
+                }
+                try await stops.waitForAll()
+            }
+        }
+    }
+
+    private mutating func stallDisks() {
+        let time = (.seconds(1) ... .seconds(6)).draw(&random)
+        story.tell("> all disks stall for \(time.milliseconds) ms")
+        for id in servers.servers { servers.machine(of: id).hangDisk(for: time) }
+    }
+
+    private mutating func cutLinks(of id: NodeID) async {
+        let others = servers.servers.filter { $0 != id }
+        guard !others.isEmpty else { return }
+        for other in oneIn(3) ? others : [pick(others)] {
+            for (from, to) in pick([[(id, other)], [(other, id)], [(id, other), (other, id)]]) {
+                story.tell("> nothing from \(from) reaches \(to)")
+                servers.cut(from: from, to: to)
+            }
+        }
+        if oneIn(2) { await pause(upTo: .seconds(5)) }
+    }
+
+    private func stop(_ id: NodeID, with call: Call) async throws {
+        guard let cluster = servers.cluster(on: id) else { throw Unsettled(description: "\(id) has ended by itself") }
+        let start = simulation.time
+        story.tell("operators call \(call) on \(id)")
+        switch call {
+        case .stop: await cluster.stop()
+        case .shutdown: await cluster.system.shutdown()
+        case .shutdownAfterMail: await cluster.system.shutdownAfterMail()
+        }
+        let time = simulation.time - start
+        story.tell("\(id) has stopped after \(time.milliseconds) ms")
+        servers.kill(id)
+        try require("hooks", bookings.missingHook(on: id))
+        try Unsettled.unless(time < longestTime(of: call), "\(call) on \(id) has taken \(time.milliseconds) ms")
+    }
+
+    /// Only a message that cannot be delivered may hold a stop for the 30 s of a stall.
+    private func longestTime(of call: Call) -> Duration {
+        let round = bookings.round
+        let mayStall = round.fault == .cutLinks || !round.keepsMajority && options.nodes > 1
+        guard mayStall else { return .seconds(round.fault == nil ? 10 : 25) }
+        return call == .stop ? .seconds(75) : ActorSystem.shutdownTime
+    }
+
+    // MARK: Load
+
+    /// Begins with a burst, so that the stop finds a backlog. Slows down later, so that a long stop stays cheap.
+    private func produce(on program: DeployedProgram, seed: UInt64) async {
+        var random = SimulationRandom(seed: seed)
+        let burst = Int.random(in: 0...30, using: &random)
+        let gap = Duration.milliseconds([4, 20, 100][Int.random(in: 0..<3, using: &random)])
+        for count in 0..<burst + 120 where !Task.isCancelled {
+            let share = Int.random(in: 0..<20, using: &random)
+            guard await program.produce(share == 0 ? .job : share < 10 ? .letter : .send) else { return }
+            let longest = count < burst + 60 ? gap : .milliseconds(300)
+            if count >= burst { await simulation.sleep(for: (.zero...longest).draw(&random)) }
+        }
+    }
+
+    // MARK: Checks
+
+    private func waitForHealth() async throws {
+        try await wait(upTo: options.settlingBound) {
+            servers.servers.first { id in
+                guard servers.program(on: id) != nil, let status = servers.cluster(on: id)?.status else { return true }
+                return !status.hasMajority || !status.members.allSatisfy { $0.isActive && $0.isConnected }
+            }.map { Unsettled(description: "\($0) has not rejoined") }
+        }
+    }
+
+    /// First waits until nothing changes, because the last jobs and letters need time.
+    private mutating func checkBookings() async throws {
+        var previous = (lastNumber: -1, booked: [Int]())
+        while case let current = (bookings.lastNumber, try booked()), current != previous {
+            previous = current
+            await simulation.sleep(for: .seconds(3))
+        }
+        try await wait(upTo: options.settlingBound) { [self] in
+            bookings.loss(among: Set(try booked())).map { SimulationError.violation("deployments: \($0)") }
+        }
+        let numbers = try booked().sorted()
+        let repeated = zip(numbers, numbers.dropFirst()).first { $0 == $1 }
+        try require("deployments", repeated.map { "the number \($0.0) is booked twice" } ?? bookings.repeatedJob)
+        bookedCount += numbers.count { $0 >= firstOpenNumber }
+        firstOpenNumber = bookings.lastNumber + 1
+    }
+
+    private func booked() throws -> [Int] {
+        let keys = Set(
+            (min(firstOpenNumber, bookings.lastNumber)...bookings.lastNumber).map(DeployedProgram.Journal.key)
+        )
+        return try keys.sorted().flatMap { try servers.state(of: DeployedProgram.Journal.self, key: $0)?.numbers ?? [] }
+    }
+
+    private func require(_ checker: String, _ finding: String?) throws {
+        if let finding { throw SimulationError.violation("\(checker): \(finding)") }
+    }
+
+    /// Repeats a check until it returns no failure.
+    private func wait(upTo time: Duration, for check: () throws -> (any Error)?) async throws {
+        let end = simulation.time + time
+        while let failure = try check() {
+            guard simulation.time < end else { throw failure }
+            await simulation.sleep(for: .milliseconds(100))
+        }
+    }
+
+    // MARK: Draws
+
+    private mutating func record(_ name: String) {
+        counts[name, default: 0] += 1
+        story.tell("procedure: \(name)")
+    }
+
+    private mutating func oneIn(_ count: Int) -> Bool { Int.random(in: 0..<count, using: &random) == 0 }
+
+    private mutating func pick<Element>(_ list: [Element]) -> Element {
+        list[Int.random(in: list.indices, using: &random)]
+    }
+
+    private mutating func pause(upTo longest: Duration) async {
+        await simulation.sleep(for: (.zero...longest).draw(&random))
+    }
+}
