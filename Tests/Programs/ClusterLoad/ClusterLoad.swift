@@ -14,6 +14,7 @@ import Foundation
     let directory: String
     let journal: Journal
     let bank: BankLoad
+    let mail: MailLoad
 
     static func main() async throws {
         let arguments = try LoadArguments(of: "ClusterLoad")
@@ -30,7 +31,13 @@ import Foundation
             let journal = try Journal(arguments.directory + ".journal")
             let cluster = try await ActorCluster(options, in: system)
             let bank = BankLoad(cluster: cluster, journal: journal)
-            let load = ClusterLoad(cluster: cluster, directory: arguments.directory, journal: journal, bank: bank)
+            let load = ClusterLoad(
+                cluster: cluster,
+                directory: arguments.directory,
+                journal: journal,
+                bank: bank,
+                mail: MailLoad(cluster, journal)
+            )
             try await serveCommands(load.run)
         }
         await system.shutdown()
@@ -82,6 +89,13 @@ import Foundation
         case ("snapshot", 0): try await cluster.saveBackup(to: directory + ".backup", timeout: DurableLoad.timeout)
         case ("stop-bank", 0): await bank.stop()
         case ("audit", 0): return try await bank.audit()
+        case ("offer-clerk", 0): try mail.offerClerk()
+        case ("offer-idle", 0): try mail.offerIdleSingleton()
+        case ("send-mail", 0): try mail.startSending()
+        case ("ping-idle", 0): try await mail.startPings()
+        case ("finish-mail", 0): return try await mail.finish()
+        case ("mail-total", 0): return try await mail.total()
+        case ("stop-server", 1): return try await mail.stop(way: numbers[0])
         default: throw Failure(description: "there is no command '\(command)' with \(numbers.count) numbers")
         }
         return [:]
