@@ -3,7 +3,7 @@ import ConclaveFaultSites
 import ConclaveRaftLog
 package import RaftCore
 
-enum ApplierMessage: Sendable {
+enum ApplierMessage: RoutineMessage, Sendable {
     /// `completions` holds each entry's waiting local client. `reportsTo` is notified once all are applied.
     case apply([LogEntry], completions: [Completion?], reportsTo: ActorRef<ConsensusMessage>?)
     /// Answer the queries once the entry at the given index is applied. Fail them at `deadline`, in ticks.

@@ -17,7 +17,7 @@ struct LogWrite: Sendable {
     var consensus: ActorRef<ConsensusMessage>
 }
 
-enum LogWriterMessage: Sendable {
+enum LogWriterMessage: RoutineMessage, Sendable {
     case write(LogWrite)
     case adopt(SealedSnapshot, SnapshotMetadata)
     /// The snapshot could not be written. The next attempt is made later.

@@ -6,7 +6,7 @@ import RaftCore
 ///
 /// The `SnapshotService` cannot do this: under steady writes, it spends much of its time on writing the next snapshot.
 struct SnapshotSender: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         case send(SnapshotChunkRequest, consensus: ActorRef<ConsensusMessage>)
         case adopted(SnapshotInfo)
         case sendingEnded(LogPosition)

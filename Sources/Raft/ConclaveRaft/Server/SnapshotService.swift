@@ -2,7 +2,7 @@ import Conclave
 import ConclaveRaftLog
 import RaftCore
 
-enum SnapshotMessage: Sendable {
+enum SnapshotMessage: RoutineMessage, Sendable {
     case take(SnapshotJob, writer: ActorRef<LogWriterMessage>)
     /// The delay of a `take` is over.
     case write(SnapshotJob, writer: ActorRef<LogWriterMessage>)
