@@ -34,7 +34,8 @@ final class GracefulStop: Sendable {
         // 1. The program ends, and can use all references meanwhile.
         await endJobsAndCalls()
         await forEachRoute(feedSingleton)
-        await limit.wait(in: .program) { await self.take(.close) }
+        // If the peers are silent, the hooks need the rest of the lease.
+        await limit.wait(in: .program, isHopeless: { self.parts.localStatus.isLeaseAtRisk }) { await self.take(.close) }
         // The singletons have their own rules against a stall.
         if await !limit.wait(in: .program, progress: { self.local.now.count }, for: { await self.take(.endSingletons) })
         {
@@ -106,8 +107,6 @@ final class GracefulStop: Sendable {
             progress: { route.sentCount },
             isHopeless: { [self] in
                 let ownership = parts.replica.view.ownership
-                let members = parts.replica.raft.status.current.configuration.members
-                if members.allSatisfy(parts.localStatus.isClosing) { return true }
                 // A connection may be about to open, or a failed server about to be suspended.
                 if canReach(name, ownership) { reachedAt.withLock { [now = local.now] in $0 = now } }
                 return local.now >= reachedAt.withLock { $0 } + local.times.lease
@@ -115,6 +114,10 @@ final class GracefulStop: Sendable {
             for: { await route.flush(isLast: true) }
         )
         route.close()
+        // A shutdown counts all dead letters itself.
+        guard case let count = route.discardedCount, count > 0, local.system.shutdownPlan == nil else { return }
+        let text = "\(count) messages for the singleton \(name) were dropped, because no other server can run it"
+        local.system.publishAndPrint(LogLine(.warning, text, event: "messagesDropped", ["count": "\(count)"]))
     }
 
     /// Whether a server that this one reaches runs the singleton, or can take it over.
@@ -150,6 +153,9 @@ final class GracefulStop: Sendable {
             progress: { [self] in
                 let current = traffic(to: server)
                 return UInt64(clamping: current.bytesSent - current.unconfirmedBytes)
+            },
+            isHopeless: { [self, end = local.now + local.times.operationTimeout] in
+                local.now >= end && traffic(to: server).isSilent
             },
             for: { await self.waitForArrival(of: goal, at: server) }
         )

@@ -149,13 +149,19 @@ struct Handover {
 
     /// Answers `GracefulStop` if the current step is done.
     mutating func advance(_ ownership: Ownership, _ singletons: Singletons, _ context: borrowing MembershipContext) {
-        guard let step, reply != nil else { return }
+        guard let step else { return }
+        followVoters()
+        if step > .close {
+            let isLast = replica.raft.status.current.configuration.members.allSatisfy(localStatus.isClosing)
+            singletons.discardWithoutSuccessor(ownership, isLast: isLast)
+        }
+        guard reply != nil else { return }
         let own = ownership.membership(of: local.own)
         let isDone =
             switch step {
             case .close: !singletons.isRunningAny || senders(in: ownership).allSatisfy { drainedBy[$0] == own?.epoch }
             case .endSingletons, .dropMail: !singletons.isRunningAny
-            case .leave: own == nil || !mayCommit
+            case .leave: own == nil || !localStatus.hasMajority || localStatus.isStranded
             case .passLeadership: own != nil || !transferLeadership(ownership, context.myself)
             }
         if isDone { reply.take()?() }
@@ -166,13 +172,12 @@ struct Handover {
             .map(\.server)
     }
 
-    /// False without a majority, and as soon as too many voters have stopped gracefully.
-    private var mayCommit: Bool {
+    private func followVoters() {
         let voters = replica.raft.status.current.voters
-        let stoppedCount = localStatus.shared.withLock { shared in
-            voters.count { $0 != local.id && shared.closing[$0] != nil && shared.peers[$0] == nil }
+        localStatus.shared.withLock { shared in
+            let stoppedCount = voters.count { $0 != local.id && shared.closing[$0] != nil && shared.peers[$0] == nil }
+            shared.isStranded = stoppedCount > 0 && 2 * stoppedCount >= voters.count
         }
-        return localStatus.hasMajority && 2 * stoppedCount < voters.count
     }
 
     /// Returns false unless this server leads, and another voter could.

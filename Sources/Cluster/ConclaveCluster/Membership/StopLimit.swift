@@ -10,11 +10,11 @@ final class StopLimit: Sendable {
         var deadlines: [Part: Nanoseconds] = [:]
     }
 
-    private static let checkInterval = Duration.milliseconds(100)
-
     private let local: LocalServer
     private let localStatus: LocalStatus
     private let state = Guarded(State())
+
+    private var checkInterval: Duration { min(.nanoseconds(local.times.tick), .milliseconds(100)) }
 
     init(_ local: LocalServer, _ localStatus: LocalStatus) {
         self.local = local
@@ -58,7 +58,7 @@ final class StopLimit: Sendable {
             group.addTask { [self] in
                 var limit = first
                 var latest = progress()
-                while !isHopeless(), (try? await local.system.clock.sleep(for: Self.checkInterval)) != nil {
+                while !isHopeless(), (try? await local.system.clock.sleep(for: checkInterval)) != nil {
                     let now = local.now
                     if exchange(&latest, with: progress()) != latest { limit.recordProgress(at: now) }
                     // A shutdown may have followed the call of `stop`.

@@ -12,6 +12,8 @@ final class LocalStatus: Sendable {
         var peers: [NodeID: UInt64] = [:]
         /// The processes that stop gracefully, with their epochs. Each stays until its server has a new one.
         var closing: [NodeID: (process: UInt64, epoch: UInt64)] = [:]
+        /// This server is closing, and at least half of the voters have stopped gracefully.
+        var isStranded = false
         var isStopped = false
         /// Why Raft stopped.
         var failure: ExitReason?
@@ -36,6 +38,13 @@ final class LocalStatus: Sendable {
     var isStopped: Bool { shared.withLock { $0.isStopped } }
 
     var hasMajority: Bool { shared.withLock { [leaseTime] in !$0.isStopped && leaseTime < $0.lease.confirmedUntil } }
+
+    var isStranded: Bool { shared.withLock { $0.isStranded } }
+
+    /// Whether the lease has had no renewal for half of its length.
+    var isLeaseAtRisk: Bool {
+        shared.withLock { $0.lease.deadline }.map { $0.since(leaseTime) < local.times.operationTimeout } ?? true
+    }
 
     /// Whether `PeerLinks.remote` can resolve an address of this process to a live reference.
     func reaches(_ server: NodeID, process: UInt64) -> Bool {

@@ -102,6 +102,7 @@ struct Deployments: Sendable {
             try await stopUnderLoad(group)
             servers.heal()
             await pause(upTo: .seconds(1))
+            story.tell("operators repair the links, and restart what they have stopped")
             for id in group { try servers.restart(id) }
             try await waitForHealth()
         }
@@ -127,7 +128,7 @@ struct Deployments: Sendable {
             try await withThrowingTaskGroup(of: Void.self) { stops in
                 for id in group {
                     let call = pick(Call.allCases)
-                    record(call.rawValue)
+                    counts[call.rawValue, default: 0] += 1
                     stops.addTask { [self] in try await stop(id, with: call) }
                 }
                 try await stops.waitForAll()
@@ -146,7 +147,7 @@ struct Deployments: Sendable {
         guard !others.isEmpty else { return }
         for other in oneIn(3) ? others : [pick(others)] {
             for (from, to) in pick([[(id, other)], [(other, id)], [(id, other), (other, id)]]) {
-                story.tell("> nothing from \(from) reaches \(to)")
+                story.tell("> nothing from server-\(from.rawValue) reaches server-\(to.rawValue)")
                 servers.cut(from: from, to: to)
             }
         }
@@ -156,14 +157,14 @@ struct Deployments: Sendable {
     private func stop(_ id: NodeID, with call: Call) async throws {
         guard let cluster = servers.cluster(on: id) else { throw Unsettled(description: "\(id) has ended by itself") }
         let start = simulation.time
-        story.tell("operators call \(call) on \(id)")
+        story.tell("operators call \(call) on server-\(id.rawValue)")
         switch call {
         case .stop: await cluster.stop()
         case .shutdown: await cluster.system.shutdown()
         case .shutdownAfterMail: await cluster.system.shutdownAfterMail()
         }
         let time = simulation.time - start
-        story.tell("\(id) has stopped after \(time.milliseconds) ms")
+        story.tell("server-\(id.rawValue) has stopped after \(time.milliseconds) ms")
         servers.kill(id)
         try require("hooks", bookings.missingHook(on: id))
         try Unsettled.unless(time < longestTime(of: call), "\(call) on \(id) has taken \(time.milliseconds) ms")

@@ -108,6 +108,58 @@ import Testing
         #expect(try world.stored() == 200)
     }
 
+    @Test("a server that has just been cut off runs its hooks", .proves("unique-20"), arguments: StopWorld.End.allCases)
+    func cutOff(end: StopWorld.End) throws {
+        let world = try World(3)
+        world.servers.partition([NodeID(1)])
+        try world.end(end)
+        #expect(world.tally["saved"] == 1)
+    }
+
+    @Test(
+        "asks that can get no answer cost a singleton neither its mail nor its hook",
+        arguments: [1, 3],
+        [false, true]
+    )
+    func hopelessAsks(servers: Int, asksDurable: Bool) throws {
+        struct Answerer: Behavior {
+            func receive(_ reply: consuming Reply<Done>, _ context: borrowing Context<Reply<Done>>) { reply() }
+        }
+        let world = try World(servers) { cluster, tally in
+            let ledgers = try cluster.host(Ledger.self)
+            let other = try cluster.singleton("other") { _ in Answerer() }
+            let ask: @Sendable (Int) async -> Void = { _ in
+                _ = try? await asksDurable ? ledgers.ask("k0") { .book($0) } : other.ask { $0 }
+            }
+            let worker = try cluster.singleton("w") { _ in Worker(tally: tally, pace: .milliseconds(10), each: ask) }
+            return World.Program(workers: [worker])
+        }
+        world[1].send(20)
+        #expect(try world.end(.shutdown, Array(1...UInt64(servers))) < .seconds(1))
+        #expect(world.tally["handled"] == 20 && world.tally["saved"] == 1)
+    }
+
+    @Test("a stuck singleton with a short timeout holds the others only briefly", .proves("unique-19"))
+    func stuckNeighbour() throws {
+        let world = try World(3, options: World.options(capacity: 2, timeout: 2), pace: .seconds(1000))
+        world[2].send(10)
+        try world.simulation.advance(by: .milliseconds(100))
+        #expect(try world.end(.stop) < .seconds(5))
+    }
+
+    @Test("the log counts the durable messages that a shutdown's time limit discards", .proves("unique-20"))
+    func killedAtLimit() throws {
+        let world = try World(1) { cluster, tally in
+            cluster.system.onLog { if $0.text.contains("50 messages for durable actors") { tally.add("reports") } }
+            _ = try cluster.singleton("w") { _ in Worker(tally: tally, hook: .seconds(4)) }
+            return World.Program(ledgers: try cluster.reference(to: Ledger.self))
+        }
+        world[1].add(50)
+        let system = try world.cluster(1).system
+        try world.simulation.run { await system.shutdown(within: .seconds(2)) }
+        #expect(world.tally["reports"] == 1)
+    }
+
     @Test("the last server does not wait for a majority that has stopped", .proves("unique-20"))
     func lastServer() throws {
         let world = try World(3)

@@ -72,9 +72,9 @@ struct StopSituation: Sendable, CustomTestStringConvertible {
             world[1].send(20)
             try world.end(end, ids)
             let stored = try world.stored()
-            // If all servers stop, the peers may have left. The lease then ends, and with it the singleton.
-            let reported = world.tally["errors"] + world.tally["dropped"]
-            #expect(ids.count == 1 ? stored == 21 : stored + reported >= 20)
+            #expect(world.tally["handled"] == 20 && world.tally["saved"] == 1)
+            // If all servers stop, the peers may have left.
+            #expect(ids.count == 1 ? stored == 21 && world.tally["dropped"] == 0 : stored + world.tally["errors"] >= 21)
         }
     }
 

@@ -147,9 +147,7 @@ struct DurableOwner: Behavior {
         releaser.record()
         outboxes.send()
         if outboxes.hasOutcomes || core.commits.canStart { pendingFlush.request(.flush, context) }
-        if shutdownWait?.routers.contains(where: { localStatus.reaches($0.server, process: $0.process) }) == false {
-            shutdownWait.take()?.reply()
-        }
+        if shutdownWait?.routers.contains(where: isAwaited) == false { shutdownWait.take()?.reply() }
         ticker.batchEnded(rest: rest, context)
     }
 
@@ -157,6 +155,12 @@ struct DurableOwner: Behavior {
         ticker.stop(context)
         outboxes.pack()
         outboxes.send()
+    }
+
+    /// Whether a stop waits for this server's router.
+    private func isAwaited(_ router: ServerProcess) -> Bool {
+        let phase = core.owned.content.ownership.membership(of: router)?.phase ?? .suspended
+        return phase != .suspended && localStatus.reaches(router.server, process: router.process)
     }
 
     /// A server without durable actors and jobs does not pay for them.
