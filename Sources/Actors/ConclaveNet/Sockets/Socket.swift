@@ -216,8 +216,13 @@ extension Socket {
     /// See `SendQueueBudget`. Not for users' connections, which rely on what the kernel takes before a close.
     package func limitUnsentBytes(to bytes: Int) throws(SocketError) { try set(.unsentLimit(bytes: bytes)) }
 
-    /// Limits the input that the kernel holds. This cannot be undone.
-    package func limitUnreadBytes(to bytes: Int) throws(SocketError) { try set(.receiveBuffer(bytes: bytes)) }
+    /// Keeps the kernel's buffer for input from growing, or lets it grow again.
+    ///
+    /// Never shrink that buffer instead. The kernel would drop the segments that its window has already allowed.
+    package func lockReceiveBuffer(_ isLocked: Bool) throws(SocketError) { try set(.receiveBufferLock(isLocked)) }
+
+    /// The input that the kernel holds.
+    package var unreadBytes: Int { descriptor.unreadBytes }
 
     private static func open(_ address: SocketAddress) throws(SocketError) -> Socket {
         do { return Socket(adopting: try .openSocket(for: address.kernel)) } catch {

@@ -20,19 +20,21 @@ extension ClientConnection {
         guard input != .ended else { return }
         if hasEnoughInput(io) {
             io.pauseInput()
-            if !mayReadAhead { shortenReceiveQueue(io) }
-        } else if io.isPaused {
-            io.resumeInput()
+            if !mayReadAhead, !isReceiveBufferLocked {
+                service.onEvent(.paused(address: state.address))
+                lockReceiveBuffer(true, io)
+            }
+            return
         }
+        if io.isPaused { io.resumeInput() }
+        if isReceiveBufferLocked, io.received.isEmpty, io.socket?.unreadBytes == 0 { lockReceiveBuffer(false, io) }
     }
 
     /// Otherwise megabytes of each waiting client's input would wait in the kernel, which charges them to the server.
-    private mutating func shortenReceiveQueue(_ io: ConnectionIO) {
-        guard !hasShortReceiveQueue else { return }
-        hasShortReceiveQueue = true
-        service.onEvent(.paused(address: state.address))
-        // This fails only after the connection is lost. Its input cannot grow then, and a read reports the loss.
-        try? io.socket?.limitUnreadBytes(to: ClientLimits.shortReceiveQueueBytes)
+    private mutating func lockReceiveBuffer(_ isLocked: Bool, _ io: ConnectionIO) {
+        isReceiveBufferLocked = isLocked
+        // A kernel without this option must still serve the client. After a lost connection, a read reports the loss.
+        try? io.socket?.lockReceiveBuffer(isLocked)
     }
 
     /// False for an empty buffer, so that a client that reads its replies never depends on the others.

@@ -99,7 +99,8 @@ struct ClientConnection {
     var readAhead: ReadAheadBudget.Share
     /// The last answer of `readAhead`.
     var mayReadAhead = true
-    var hasShortReceiveQueue = false
+    /// From a wait for `readAhead` until all input has been read.
+    var isReceiveBufferLocked = false
     /// Nil in a simulation, and once the connection is closed.
     var sendQueue: SendQueue?
     var isSendQueueCheckScheduled = false

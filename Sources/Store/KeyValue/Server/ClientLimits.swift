@@ -26,8 +26,6 @@ package struct ClientLimits: Hashable, Sendable {
     static func unreadBytes(within memory: MemoryLimit?) -> Int {
         min(64 << 20, memory.map { $0.totalBytes / 32 } ?? .max)
     }
-    /// The input that the kernel holds for a client that has had to wait for the others. Linux starts with this.
-    static let shortReceiveQueueBytes = 64 << 10
     /// Maximum total size of the distinct values in one reply.
     static let replyBytes = 512 << 20
     /// Closes the connection of a client that stops responding, for example after a power failure, within two minutes.

@@ -15,8 +15,8 @@ package enum SocketOption {
     case userTimeout(Duration)
     /// The kernel takes no more output while this much is unsent. Bytes in flight do not count. Only Linux has it.
     case unsentLimit(bytes: Int)
-    /// Fixes the size of the kernel's buffer for input, which otherwise grows. Linux doubles it for its overhead.
-    case receiveBuffer(bytes: Int)
+    /// Keeps the kernel's buffer for input at its size, or lets it grow again. Only Linux has it, from 5.15 on.
+    case receiveBufferLock(Bool)
     /// A blocking read or write throws `wouldBlock` after this time.
     case blockingTimeout(seconds: Int)
 }
@@ -39,7 +39,7 @@ extension FileDescriptor {
             try set(tcp, TCP_KEEPCNT, to: count)
         case .userTimeout(let timeout): try setUserTimeout(timeout)
         case .unsentLimit(let bytes): try setUnsentLimit(bytes)
-        case .receiveBuffer(let bytes): try set(SOL_SOCKET, SO_RCVBUF, to: Int32(clamping: bytes))
+        case .receiveBufferLock(let isLocked): try setReceiveBufferLock(isLocked)
         case .blockingTimeout(let seconds):
             let timeout = timeval(tv_sec: seconds, tv_usec: 0)
             try set(SOL_SOCKET, SO_RCVTIMEO, to: timeout)
@@ -57,6 +57,16 @@ extension FileDescriptor {
             return ioctl(rawValue, UInt(TIOCOUTQ), &bytes) == 0 ? Int(bytes) : 0
         #else
             return Int((try? option(SO_NWRITE)) ?? 0)
+        #endif
+    }
+
+    /// The input that the kernel holds.
+    package var unreadBytes: Int {
+        #if os(Linux)
+            var bytes: Int32 = 0
+            return ioctl(rawValue, UInt(FIONREAD), &bytes) == 0 ? Int(bytes) : 0
+        #else
+            return Int((try? option(SO_NREAD)) ?? 0)
         #endif
     }
 
@@ -83,6 +93,17 @@ extension FileDescriptor {
                 // An emulation of Linux may lack the option, and must still serve clients.
                 guard error.rawValue == ENOPROTOOPT else { throw error }
             }
+        #endif
+    }
+
+    private func setReceiveBufferLock(_ isLocked: Bool) throws(Errno) {
+        #if os(Linux)
+            // SO_BUF_LOCK and SOCK_RCVBUF_LOCK, which older headers lack.
+            let name: Int32 = 72
+            let bit: Int32 = 2
+            guard Platform.usesLinuxFeatures else { return }
+            let locks = try option(name)
+            try set(SOL_SOCKET, name, to: isLocked ? locks | bit : locks & ~bit)
         #endif
     }
 
