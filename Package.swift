@@ -390,6 +390,7 @@ let package = Package(
             path: "Tests/Programs/SocketLoad"
         ),
         .executableTarget(name: "EchoLoad", dependencies: ["ConclaveNet"], path: "Tests/Programs/EchoLoad"),
+        .executableTarget(name: "TrimLoad", dependencies: ["Conclave"], path: "Tests/Programs/TrimLoad"),
         .executableTarget(name: "SeedLoad", dependencies: ["ConclaveSimulation"], path: "Tests/Programs/SeedLoad"),
         .executableTarget(
             name: "InspectedBank",

@@ -107,7 +107,7 @@ import Testing
     func burstEnd() {
         func verdicts(_ kilobytes: Int...) -> [Bool] {
             var detector = BurstDetector()
-            return kilobytes.map { detector.endPeriod(freedBytes: $0 << 10, residentBytes: 0) }
+            return kilobytes.map { detector.endPeriod(freedBytes: $0 << 10, residentBytes: 0, now: 0) }
         }
         #expect(verdicts(9000, 0, 0) == [false, true, false])
         #expect(verdicts(9000, 4000, 500, 500) == [false, false, true, false])
@@ -179,9 +179,9 @@ import Testing
     func smallBursts() {
         var detector = BurstDetector()
         func returns(freeing bytes: Int = 4096, megabytes: Int, leaving left: Int) -> Bool {
-            _ = detector.endPeriod(freedBytes: bytes, residentBytes: megabytes << 20)
-            guard detector.endPeriod(freedBytes: 0, residentBytes: megabytes << 20) else { return false }
-            detector.recordReturn(residentBytes: left << 20)
+            _ = detector.endPeriod(freedBytes: bytes, residentBytes: megabytes << 20, now: 0)
+            guard detector.endPeriod(freedBytes: 0, residentBytes: megabytes << 20, now: 0) else { return false }
+            detector.recordReturn(residentBytes: left << 20, from: 0, to: 0)
             return true
         }
         #expect(!returns(freeing: 0, megabytes: 500, leaving: 500))
@@ -192,9 +192,23 @@ import Testing
         #expect(!returns(megabytes: 450, leaving: 400))
         #expect(returns(freeing: 8192, megabytes: 450, leaving: 400))
         let besideTraffic = [80, 80, 400, 80, 80].map {
-            detector.endPeriod(freedBytes: $0 << 10, residentBytes: 600 << 20)
+            detector.endPeriod(freedBytes: $0 << 10, residentBytes: 600 << 20, now: 0)
         }
         #expect(besideTraffic == [false, false, false, true, false])
+    }
+
+    @Test("a small burst's return waits a thousand times as long as the last one took", .proves("worker-5"))
+    func delayedReturn() {
+        let second: UInt64 = 1_000_000_000
+        var detector = BurstDetector()
+        func returns(freeing bytes: Int, at seconds: UInt64) -> Bool {
+            detector.endPeriod(freedBytes: bytes, residentBytes: 1500 << 20, now: seconds * second)
+        }
+        for (bytes, secondsOfReturn) in [(4096, 104), (9 << 20, 8)] {
+            detector.recordReturn(residentBytes: 800 << 20, from: 0, to: second / 10)
+            let verdicts = stride(from: UInt64(4), to: 200, by: 4).map { returns(freeing: $0 == 4 ? bytes : 0, at: $0) }
+            #expect(verdicts.indices.filter { verdicts[$0] } == [secondsOfReturn / 4 - 1])
+        }
     }
 
     @Test("an asynchronous actor needs no side table before its first handler")
