@@ -1,5 +1,4 @@
 // Examples of Sources/Manual/Actors/Connections.md
-// Examples of Sources/Manual/Reference/Upgrading.md
 
 import Conclave
 import SocketTestSupport
@@ -43,6 +42,50 @@ private struct Report: ConnectionBehavior {
     func receive(_ answer: consuming Message, _ context: borrowing Context<Message>) throws {
         try connection.send(answer)
         connection.finish()
+    }
+}
+
+private struct Import: ConnectionBehavior {
+    typealias Message = Result<Void, any Error>
+    let connection: Connection
+    let store: @Sendable ([UInt8]) async throws -> Void
+    let openSession: @Sendable () async throws -> Void
+    var waiting: [UInt8] = []
+    var isBusy = true
+
+    func started(_ context: borrowing Context<Message>) {
+        connection.awaitsInitialWork = true
+        context.run(openSession) { $0 }
+    }
+
+    mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
+        waiting += bytes
+        if waiting.count > 1 << 20 { connection.pauseInput() }
+        if !isBusy { storeWaiting(context) }
+    }
+
+    mutating func receive(_ done: consuming Message, _ context: borrowing Context<Message>) throws {
+        try done.get()
+        try connection.send(Array("ok\n".utf8))
+        storeWaiting(context)
+    }
+
+    mutating func storeWaiting(_ context: borrowing Context<Message>) {
+        isBusy = !waiting.isEmpty
+        if isBusy { context.run({ [store, waiting] in try await store(waiting) }) { $0 } }
+        waiting = []
+        connection.resumeInput()
+    }
+}
+
+private struct Duplex: ConnectionBehavior {
+    let connection: Connection
+    let deliver: @Sendable ([UInt8]) -> Void
+
+    func started(_ context: borrowing Context<[UInt8]>) { connection.pausesInputAutomatically = false }
+    func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<[UInt8]>) { deliver(bytes) }
+    func receive(_ prices: consuming [UInt8], _ context: borrowing Context<[UInt8]>) throws {
+        try connection.send(prices)
     }
 }
 
@@ -175,7 +218,7 @@ extension Loopback {
             await shutdown()
         }
 
-        @Test("the guide's server without requests answers after a half-close")
+        @Test("a server with its own inputEnded answers after a half-close")
         func answerWithoutRequest() async throws {
             let reports = Channel<[UInt8]>(capacity: 1)
             let ends = Inbox<Void>()
@@ -185,6 +228,61 @@ extension Loopback {
             try await reports.send([7])
             #expect(client.untilClosed() == [7])
             await shutdown()
+        }
+
+        @Test("the guide's import stores what a client has sent before its half-close")
+        func session() async throws {
+            let session = Channel<Void>(capacity: 1)
+            let stored = Guarded<[UInt8]>([])
+            let ends = Inbox<Bool>()
+            let client = try connect { connection in
+                Import(
+                    connection: connection,
+                    store: { rows in stored.withLock { $0 += rows } },
+                    openSession: { [resource = connection.resource] in
+                        while resource.driver.withLock({ $0.life.owner == .running }) { await Task.yield() }
+                        ends.add(true)
+                        try await session.receive()
+                    }
+                )
+            }
+            client.write(10)
+            client.closeOutput()
+            _ = await ends.next()
+            try await session.send(())
+            #expect(client.untilClosed() == Array("ok\nok\n".utf8))
+            #expect(stored.withLock { $0.count } == 10)
+            await shutdown()
+        }
+
+        @Test("the guide's duplex server takes an upload while its client does not read")
+        func duplex() async throws {
+            let listener = try Socket.listen(on: .loopback(port: 0))
+            let sizes = Inbox<Int>()
+            let actor = try system.connect(to: try #require(listener.localAddress)) {
+                Duplex(connection: $0) { sizes.add($0.count) }
+            }
+            let peer = try RawClient(acceptedBy: listener)
+            peer.socket.shrinkBuffers()
+            actor.send(filler(12 << 20))
+            #expect(peer.read(1) == 1)
+            var missing = peer.write(1 << 20)
+            while missing > 0 { missing -= await sizes.next() }
+            actor.kill()
+            await shutdown()
+        }
+
+        @Test("the log says that the end of the input has cancelled initial work", arguments: [true, false])
+        func logLine(hasWork: Bool) async throws {
+            let lines = Guarded<[String]>([])
+            system.onLog(from: .info) { line in lines.withLock { $0.append(line.text) } }
+            let jobs = try Jobs(asks: true, in: system)
+            let start = hasWork ? jobs.forward(1) : Code { _, _ in }
+            let client = try connect { Starter(connection: $0, waitsForOpening: false, start: start) }
+            client.closeOutput()
+            #expect(client.untilClosed() == [])
+            await shutdown()
+            #expect(lines.withLock { $0.count { $0.contains("awaitsInitialWork") } } == (hasWork ? 1 : 0))
         }
     }
 }

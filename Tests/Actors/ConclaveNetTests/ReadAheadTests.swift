@@ -59,6 +59,27 @@ extension Loopback {
             withExtendedLifetime(others) {}
         }
 
+        @Test("a listener warns once a minute that the shared limit makes clients wait")
+        func warning() async throws {
+            let lines = Inbox<String>()
+            let count = Guarded(0)
+            system.onLog(from: .warning) { line in
+                guard line.text.contains("readAheadLimitBytes") else { return }
+                count.withLock { $0 += 1 }
+                lines.add(line.text)
+            }
+            let server = try HookServer(echo, readAheadBytes: 0, system: system)
+            var peers = try await connect(2, to: server, writing: 4 << 20)
+            #expect(count.withLock { $0 } == 0)
+            peers += try await connect(2, to: server)
+            for peer in peers[2...] { peer.client.write(4 << 20, timeout: .milliseconds(300)) }
+            _ = await lines.next()
+            for peer in peers { await takeTurns(peer) }
+            #expect(count.withLock { $0 } == 1)
+            for peer in peers { peer.actor.kill() }
+            await shutdown()
+        }
+
         @Test("clients that write before they read all finish, also beside one that never reads")
         func crowd() async throws {
             let server = try HookServer(echo, system: system)

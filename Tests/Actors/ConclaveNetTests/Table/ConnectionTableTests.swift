@@ -1,0 +1,74 @@
+import Conclave
+import Testing
+
+extension Loopback {
+    /// Ordinary servers with their clients. The library sees the same events from some of them, so no default serves
+    /// all. Those rows set their option. A change of a rule must keep each row as it is.
+    @Suite("Ordinary servers on TCP") struct ConnectionTableTests {
+        private static let ends: [TableRow] = [
+            .chat("a chat with silent clients", talks: false),
+            .chat("a chat with clients that talk", talks: true),
+            .pull("jobs by run", asks: false, .silent),
+            .pull("jobs by run, acknowledged", asks: false, .acknowledges),
+            .pull("jobs by ask", asks: true, .silent),
+            .pull("jobs by ask, acknowledged", asks: true, .acknowledges),
+            .pull("jobs by ask, put back", asks: true, .requeues),
+            .pull("jobs by ask, after a greeting", asks: true, .greets),
+            .pull("jobs by ask, for credit, with finish() in inputEnded", asks: true, .givesCredit),
+            .session("a session by ask, with awaitsInitialWork", asks: true, .plain),
+            .session("a session by ask that ends late, with awaitsInitialWork", asks: true, .endsLate),
+            .session("a session by ask that greets, with awaitsInitialWork", asks: true, .greets),
+            .session("a session by run, with awaitsInitialWork", asks: false, .plain),
+            .session("a session by run that ends late, with awaitsInitialWork", asks: false, .endsLate),
+            .session("a report by ask, with awaitsInitialWork", asks: true, .reports),
+            .session("a report by run, with awaitsInitialWork", asks: false, .reports),
+            .session("a report that a message begins", asks: true, .reportsByMessage),
+        ]
+
+        /// `InputPace` exists for the first five.
+        private static let flows: [TableRow] = [
+            .late("late answers", megabytes: 24, factor: 2),
+            .late("late answers to a long upload", megabytes: 40, factor: 2),
+            .late("late answers by ask", megabytes: 40, factor: 2, asks: true),
+            .late("large late answers", megabytes: 10, factor: 4),
+            .crawl("a slow worker, and small pieces", pieceBytes: 4096),
+            .crawl(
+                "a slow worker, and large pieces, with outputLimitBytes",
+                pieceBytes: 12 << 20,
+                outputLimitBytes: 32 << 20
+            ),
+            .duplex(
+                "ticks, without pausesInputAutomatically",
+                snapshot: 8,
+                tickBytes: 4000,
+                upload: 4,
+                isIndependent: true
+            ),
+            .duplex("fast ticks after a short snapshot", snapshot: 2, tickBytes: 20_000, upload: 14),
+            .duplex("an upload after a snapshot", snapshot: 8, tickBytes: 0, upload: 30),
+            .echoMemory("clients of an echo with a heartbeat never read", beats: true, reading: 0, limit: 6),
+            .echoMemory("clients of an echo lag", beats: false, reading: 12, limit: 8),
+            .echo("an echo of 8 MB, without pausesInputAutomatically", megabytes: 8, pauses: false),
+            .echo("an echo of 8 MB with a heartbeat", megabytes: 8, beats: true),
+            .echo("an echo of 8 MB through a relay", megabytes: 8, isRelayed: true),
+            .echo("an echo of 2 MB beside clients that never read", megabytes: 2, hogs: 6),
+            .echo("an echo of 3 MB beside clients that never read", megabytes: 3, hogs: 6),
+            .echo(
+                "eight echoes of 8 MB with a heartbeat, with readAheadLimitBytes",
+                megabytes: 8,
+                clients: 8,
+                beats: true,
+                readAheadLimitBytes: .max
+            ),
+            .flood("an echo of a flood"),
+        ]
+
+        @Test("each server works, by default or with its option", .timeLimit(.minutes(10)), arguments: ends + flows)
+        func works(_ row: TableRow) async throws {
+            let site = TableSite()
+            await #expect(throws: Never.self) { try await row.run(site) }
+            site.clock.resume()
+            await site.system.shutdown(within: .zero)
+        }
+    }
+}
