@@ -30,6 +30,7 @@ struct AdminTests {
         let leader = await cluster.settledLeader()
         let people = await cluster.conclave("status")
         #expect(people.code == .success && people.lines.count == 4)
+        // Scripts read the columns by position, so add a new one at the end.
         let titles = "ENDPOINT ID VERSION SIZE LEADER LEARNER TERM INDEX APPLIED LAST TERM LAST INDEX ERRORS"
         #expect(people.lines[0].split(separator: " ").joined(separator: " ") == titles)
         let programs = await cluster.conclave("status", "--json")
