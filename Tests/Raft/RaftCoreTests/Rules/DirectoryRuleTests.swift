@@ -158,17 +158,17 @@ import Testing
         #expect(core.change([.promote(n2)]) == .refused(.notCaughtUp(n2)))
     }
 
-    // The learner is always behind by the commands of `delay` ticks. The election timeout is 15 ticks, the slowest disk
-    // adds 60, and a message carries 1 MiB.
+    // The learner is always behind by the commands of `delay` ticks. A round may take 30 ticks, the slowest disk
+    // adds 120, and a message carries 1 MiB.
     @Test(
         "P44: a learner under load gets its vote if it is behind briefly or by little",
-        arguments: [(14, 1000, true), (40, 1000, false), (30, 1, true), (90, 1, false)]
+        arguments: [(14, 1000, true), (40, 1000, false), (40, 1, true), (160, 1, false)]
     )
     func underLoad(delay: Int, commandBytes: Int, isPromoted: Bool) {
         let command = [UInt8](repeating: 1, count: commandBytes)
         var core = leader()
         var commits: [UInt64] = []
-        for tick in 0..<200 {
+        for tick in 0..<400 {
             for _ in 0..<50 { _ = core.propose(command) }
             core.sync()
             commits.append(core.commitIndex.rawValue)
