@@ -211,6 +211,19 @@ import Testing
         }
     }
 
+    @Test("a delayed return without effect does not hide the next burst", .proves("worker-5"))
+    func delayedReturnWithoutEffect() {
+        var detector = BurstDetector()
+        func returns(freeing bytes: Int, at now: UInt64) -> Bool {
+            detector.endPeriod(freedBytes: bytes, residentBytes: 200 << 20, now: now)
+        }
+        detector.recordReturn(residentBytes: 20 << 20, from: 0, to: 1)
+        #expect([returns(freeing: 4096, at: 1), returns(freeing: 0, at: 2)] == [false, false])
+        #expect(returns(freeing: 0, at: 2000))
+        detector.recordReturn(residentBytes: 200 << 20, from: 2000, to: 2000)
+        #expect([returns(freeing: 4096, at: 2001), returns(freeing: 0, at: 2002)] == [false, true])
+    }
+
     @Test("an asynchronous actor needs no side table before its first handler")
     func unusedAsynchronousActor() throws {
         struct Waiter: AsyncBehavior {
