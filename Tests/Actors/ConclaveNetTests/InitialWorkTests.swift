@@ -272,15 +272,17 @@ extension Loopback {
             await shutdown()
         }
 
-        @Test("the log says that the end of the input has cancelled initial work", arguments: [true, false])
+        @Test("a listener logs once a minute that a close has cancelled initial work", arguments: [true, false])
         func logLine(hasWork: Bool) async throws {
             let lines = Guarded<[String]>([])
             system.onLog(from: .info) { line in lines.withLock { $0.append(line.text) } }
             let jobs = try Jobs(asks: true, in: system)
             let start = hasWork ? jobs.forward(1) : Code { _, _ in }
-            let client = try connect { Starter(connection: $0, waitsForOpening: false, start: start) }
-            client.closeOutput()
-            #expect(client.untilClosed() == [])
+            let first = try connect { Starter(connection: $0, waitsForOpening: false, start: start) }
+            for client in [first, try RawClient(to: try #require(first.socket.remoteAddress))] {
+                client.closeOutput()
+                #expect(client.untilClosed() == [])
+            }
             await shutdown()
             #expect(lines.withLock { $0.count { $0.contains("awaitsInitialWork") } } == (hasWork ? 1 : 0))
         }

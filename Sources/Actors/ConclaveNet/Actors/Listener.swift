@@ -145,6 +145,7 @@ extension Listener where Accepted: ConnectionBehavior {
         let group = ClosingSockets.Group()
         let sharedBytes = readAheadLimitBytes ?? ReadAheadBudget.defaultLimitBytes(outputLimitBytes: outputLimitBytes)
         let budget = ReadAheadBudget(limitBytes: sharedBytes)
+        let log = ListenerLog()
         self.init(socket, maximumConnections, [], events, onEvent) { accepted, system in
             let events = try events ?? system.socketEvents()
             let connection = try Accepted.makeConnection {
@@ -153,6 +154,7 @@ extension Listener where Accepted: ConnectionBehavior {
             connection.resource.driver.withLock { driver in
                 driver.closingGroup = group
                 driver.readAheadShare = ReadAheadBudget.Share(of: budget)
+                driver.listenerLog = log
             }
             return try makeActor(connection)
         }

@@ -118,7 +118,7 @@ extension TableRow {
 
     /// The server sends a snapshot, and `tickBytes` every 20 ms. The client uploads before it reads.
     ///
-    /// - Parameter isIndependent: the server does not pause its input, which then arrives although the client never reads.
+    /// - Parameter isIndependent: the server does not pause its input, so the client need not read.
     static func duplex(_ name: String, snapshot: Int, tickBytes: Int, upload: Int, isIndependent: Bool = false) -> Self
     {
         Self(testDescription: name) { site in
