@@ -150,7 +150,7 @@ struct Handover {
     /// Answers `GracefulStop` if the current step is done.
     mutating func advance(_ ownership: Ownership, _ singletons: Singletons, _ context: borrowing MembershipContext) {
         guard let step else { return }
-        followVoters()
+        followPeers(ownership)
         if step > .close {
             let isLast = replica.raft.status.current.configuration.members.allSatisfy(localStatus.isClosing)
             singletons.discardWithoutSuccessor(ownership, isLast: isLast)
@@ -172,11 +172,14 @@ struct Handover {
             .map(\.server)
     }
 
-    private func followVoters() {
+    private func followPeers(_ ownership: Ownership) {
         let voters = replica.raft.status.current.voters
+        // A server that has retired runs no durable actors.
+        let isRetired = ownership.membership(of: local.own)?.phase == .retiring
+        let hasNoHost = isRetired && !ownership.memberships.contains { $0.phase == .active }
         localStatus.shared.withLock { shared in
             let stoppedCount = voters.count { $0 != local.id && shared.closing[$0] != nil && shared.peers[$0] == nil }
-            shared.isStranded = stoppedCount > 0 && 2 * stoppedCount >= voters.count
+            shared.isStranded = hasNoHost || stoppedCount > 0 && 2 * stoppedCount >= voters.count
         }
     }
 

@@ -12,7 +12,7 @@ final class LocalStatus: Sendable {
         var peers: [NodeID: UInt64] = [:]
         /// The processes that stop gracefully, with their epochs. Each stays until its server has a new one.
         var closing: [NodeID: (process: UInt64, epoch: UInt64)] = [:]
-        /// This server is closing, and at least half of the voters have stopped gracefully.
+        /// This server is closing, and no turn can be committed, because other servers have stopped gracefully.
         var isStranded = false
         var isStopped = false
         /// Why Raft stopped.
