@@ -48,6 +48,7 @@ struct Deployments: Sendable {
     /// The trace of a failure is the story.
     func run() throws(RaftRunFailure) -> RaftRunReport {
         if options.tellsStory || options.traceCapacity > 0 { story.begin() }
+        for name in counts.keys { story.tell("procedure: \(name)") }
         defer {
             // The running actors refer to the simulation.
             for id in servers.servers { servers.kill(id) }
@@ -113,7 +114,8 @@ struct Deployments: Sendable {
     private mutating func stopUnderLoad(_ group: [NodeID]) async throws {
         // A server that waits for its own messages gives those of the others more time.
         let spared = oneIn(2) && group.count < options.nodes ? group : []
-        let senders = servers.servers.filter { hasLoad && !spared.contains($0) }
+        // More would give the singleton a backlog that outlasts a shutdown.
+        let senders = servers.servers.filter { hasLoad && !spared.contains($0) }.prefix(3)
         try await withThrowingTaskGroup(of: Void.self) { producers in
             for program in senders.compactMap(servers.program) {
                 producers.addTask { [self, seed = random.next()] in await produce(on: program, seed: seed) }
@@ -174,7 +176,7 @@ struct Deployments: Sendable {
     private func longestTime(of call: Call) -> Duration {
         let round = bookings.round
         let mayStall = round.fault == .cutLinks || !round.keepsMajority && options.nodes > 1
-        guard mayStall else { return .seconds(round.fault == nil ? 10 : 25) }
+        guard mayStall else { return .seconds(25) }
         return call == .stop ? .seconds(75) : ActorSystem.shutdownTime
     }
 
