@@ -79,7 +79,9 @@ struct StopWorld: Sendable {
     init(_ count: Int, _ setUp: @escaping @Sendable (ActorCluster, Tally) async throws -> Program) throws {
         servers = try SimulatedActorCluster(simulation, servers: count) { [simulation, tally] cluster in
             cluster.system.onLog(from: .warning) { line in
-                if line.fields["event"] == "messagesDropped" { tally.add("dropped", Int(line.fields["count"] ?? "") ?? 0) }
+                if line.fields["event"] == "messagesDropped" {
+                    tally.add("dropped", Int(line.fields["count"] ?? "") ?? 0)
+                }
             }
             if cluster.id != NodeID(1) { await simulation.sleep(for: .seconds(3)) }
             return try await setUp(cluster, tally)
