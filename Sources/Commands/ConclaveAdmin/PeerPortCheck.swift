@@ -20,7 +20,8 @@ func requirePeerPorts(in words: [String], _ options: AdminOptions) throws(Comman
     }
 }
 
-/// Sends no password. A peer port takes the request for the start of a greeting, and closes without an answer.
+/// Sends no password. A peer port takes the request for the start of a greeting, and closes without an answer or a log
+/// line.
 private func servesClients(_ address: HostAddress, timeoutSeconds: Int) -> Bool {
     guard let socket = try? RESPClient.connect(host: address.host, port: address.port, timeoutSeconds: timeoutSeconds)
     else { return false }

@@ -168,7 +168,8 @@ package struct PeerConnection: Behavior {
         } else if configuration.encryption != .required {
             awaitProof(terms, deadline)
         } else if Greeting.begins(io.received.bytes) {
-            refuseStranger(.encryptionMissing, context)
+            // Fewer bytes may come from a program that only probes the port.
+            if io.received.count >= Greeting.headerSizeBytes { refuseStranger(.encryptionMissing, context) }
         } else if !SecretExchange.magic.starts(with: io.received.bytes) {
             refuseStranger(.badMagic, context)
         }

@@ -114,7 +114,10 @@ package struct SecretExchange: Sendable {
     private static func take(fields: Int, from received: inout ByteQueue) throws(LinkRefusal) -> [UInt8]? {
         let bytes = received.bytes
         guard magic.starts(with: bytes.prefix(magic.count)) else {
-            throw Greeting.begins(bytes) ? .secretMissing : .badMagic
+            guard Greeting.begins(bytes) else { throw .badMagic }
+            // Fewer bytes may come from a program that only probes the port.
+            if bytes.count < Greeting.headerSizeBytes { return nil }
+            throw .secretMissing
         }
         let size = magic.count + fields * fieldSizeBytes
         guard bytes.count >= size else { return nil }

@@ -40,6 +40,23 @@ extension Loopback {
             }
         }
 
+        @Test("the probe of 'conclave add' is not reported as a server without a secret", arguments: [false, true])
+        func probe(requiresEncryption: Bool) async throws {
+            let accepting = try CarryingServer(1, peers: [:]) {
+                $0.secret = Secret([1])
+                $0.encryption = requiresEncryption ? .required : .off
+            }
+            let client = try RawClient(to: accepting.address)
+            _ = send(Array("CONCLAVE\r\n".utf8), on: client.socket)
+            client.socket.shutdown()
+            let isClosed: Bool = await accepting.events.first {
+                guard case .peerConnectionEnded(_, let failure) = $0 else { return nil }
+                return if case .closed = failure { true } else { false }
+            }
+            #expect(isClosed)
+            await accepting.stop()
+        }
+
         @Test("servers link at each step of a change of the secret, and only if they share one")
         func rotation() async throws {
             // Each letter is a secret, the current one first.
