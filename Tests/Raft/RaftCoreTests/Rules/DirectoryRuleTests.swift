@@ -71,6 +71,18 @@ import Testing
         #expect(core.listing(of: n3) == .unrecorded)
     }
 
+    @Test("P43: a snapshot for a demoted founder names the founder until the demotion is committed")
+    func snapshotForDemotedFounder() {
+        var core = RaftCore.lone(term: 1, log: [1, 1, 1])
+        core.win()
+        core.hear(accepted(4), from: n2)
+        core.sync()
+        core.snapshotTaken(core.snapshotMetadata(at: LogIndex(4)), keeping: .none)
+        #expect(core.demoteFounder(for: MemberRecord(n3, incarnation: 7)) != nil)
+        core.hear(rejected(3, hint: .start), from: n3)
+        #expect(core.sync().chunksToSend.first?.receiver == .founder)
+    }
+
     @Test("a joiner of 0.7.0, which has no mark, is not removed before it is added")
     func unmarkedJoiner() {
         var core = RaftCore(id: n1, configuration: .unknown, seed: 1)
