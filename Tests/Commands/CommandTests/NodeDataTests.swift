@@ -1,5 +1,6 @@
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveSeededRandom
 import ConclaveTestSupport
 import RaftCore
 import Testing
@@ -45,6 +46,53 @@ import Testing
         try log.sync()
         log.close()
         #expect(try !open(peers, disk).isUnused)
+    }
+
+    @Test(
+        "a given cluster id replaces that of an unused log, and of no other",
+        arguments: [false, true],
+        [false, true]
+    )
+    func givenID(hasVoted: Bool, usesFile: Bool) throws {
+        let temporary = try TemporaryDirectory.created()
+        let disk = try PosixDisk(directory: temporary.path, createIfMissing: false)
+        let (log, _) = try WriteAheadLog.openServer(NodeID(1), of: .unnamed, on: disk)
+        if hasVoted { try log.append(hardState: RaftHardState(term: Term(1), vote: NodeID(2))) }
+        try log.sync()
+        log.markEndAndClose()
+        let restored = ClusterID(high: 1, low: 2)
+        var options = try options("--peers 1=127.0.0.1:1,2=127.0.0.1:3 \(usesFile ? "" : "--cluster-id \(restored)")")
+        options.dataDirectory = temporary.path
+        if usesFile { disk.close(try disk.create(JoinFile(cluster: restored).name)) }
+        let found = try options.findClusterID()
+        (try? WriteAheadLog.openServer(NodeID(1), of: found, on: disk))?.0.close()
+        #expect(try WriteAheadLog.identity(on: disk)?.cluster == (hasVoted ? .unnamed : restored))
+    }
+
+    @Test("after a power cut while an unused log is removed, the server can still take the new id")
+    func interruptedRemoval() throws {
+        func create(_ cluster: ClusterID, on disk: MemoryDisk) throws -> LogIdentity {
+            let identity = LogIdentity(cluster: cluster, node: NodeID(1), incarnation: 1)
+            let options = RaftStorage.memory().logOptions
+            try WriteAheadLog.open(disk: disk, identity: identity, ifMissing: .create, options: options).log
+                .markEndAndClose()
+            return identity
+        }
+        for operation in 1...200 {
+            var isDone = false
+            for seed in UInt64(0)..<8 {
+                let disk = MemoryDisk()
+                let old = try create(.unnamed, on: disk)
+                disk.cutPower(atOperation: disk.operationCount + operation)
+                isDone = (try? WriteAheadLog.removeIfUnused(old, on: disk)) != nil
+                var random = SplitMix64(seed: seed)
+                disk.crash { _ in Bool.random(using: &random) }
+                if let left = try WriteAheadLog.identity(on: disk) { try WriteAheadLog.removeIfUnused(left, on: disk) }
+                _ = try create(ClusterID(high: 1, low: 2), on: disk)
+            }
+            if isDone { return #expect(operation > 3) }
+        }
+        Issue.record("the removal never ended")
     }
 
     @Test("P28: --adopt-term gives no term to a server without data, which would then vote")

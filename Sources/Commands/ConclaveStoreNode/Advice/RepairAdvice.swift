@@ -6,7 +6,7 @@ package import RaftCore
 package struct RepairAdvice {
     /// From where the unit of releases up to 0.7.0 loads its credentials. systemd does not tell a service.
     private static let credentialSource = "/etc/conclave"
-    static let joiningService = "For a service, see 'Replace a server that lost its data' in the manual"
+    package static let joiningService = "For a service, see 'Replace a server that lost its data' in the manual"
 
     /// How the operator has started the server or the launcher, with files that outlast this process.
     package let command: ShellCommand
