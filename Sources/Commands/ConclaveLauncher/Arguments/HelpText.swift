@@ -213,7 +213,8 @@ enum HelpText {
         was unknown may have been applied. The old data is kept, and the command says where.
 
         The command looks at the directories beside DIR, and asks the servers that still run. Without --force, it
-        refuses if a majority is intact, or if another server has a newer log.
+        refuses if a majority is intact, or if another server has a newer log. With --restore, it also asks the servers
+        that the backup lists, and refuses if they run without the server of --id.
 
         The new cluster has another id and refuses servers of the old one. Empty these servers and add them again; the
         command prints how. Never start them with their old data: a majority of them would continue the old cluster.

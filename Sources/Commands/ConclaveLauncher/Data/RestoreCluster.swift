@@ -1,7 +1,9 @@
 import ConclaveAdmin
+import ConclaveNet
 import ConclaveProgram
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveStoreNode
 import ConclaveSystem
 import RaftCore
 
@@ -25,6 +27,14 @@ extension ClusterDirectory {
     {
         let path = options.dataDirectory
         let backup = try openBackup(file, readsAll: false)
+        let plan = ClusterPlan(options, clusterID: .random())
+        let original = OriginalCluster(of: backup, password: options.access.password)
+        for server in plan.servers {
+            guard let id = original.member(at: plan.access.advertisedHost.with(port: server.clientPort)) else {
+                continue
+            }
+            try original.refuseSplit(at: id, remedy: "For a copy, choose another --port")
+        }
         let isNew = !FileManager.default.fileExists(atPath: path)
         try makeDataDirectory(path)
         // Check first, to leave no lock file among other data. Check again under the lock.
@@ -33,7 +43,6 @@ extension ClusterDirectory {
         defer { lock.close() }
         try requireNoData(path)
 
-        let plan = ClusterPlan(options, clusterID: .random())
         let marker = "\(path)/\(restoreMarker)"
         let wasMarked = try list(path).contains(restoreMarker)
         do {

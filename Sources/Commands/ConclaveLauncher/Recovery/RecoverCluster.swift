@@ -57,18 +57,19 @@ package func recoverCluster(
     let data = RecoveredData(path: options.dataDirectory, onStep: onStep)
     let path = data.givenPath
     try data.checkReplaceable()
-    if let advice = try data.resume() {
+    let interrupted = try data.resume()
+    if let interrupted {
         write("An earlier recovery was interrupted, and is complete now.\n")
         // The earlier one may have had another backup, or none.
         if options.restore == nil {
-            write(advice)
+            write(interrupted.advice)
             return .success
         }
     }
     let ownership = data.ownership
     defer { if let ownership { data.handBack(to: ownership) } }
     if let restore = options.restore {
-        write(try restore.run(options, replacing: data, ask: ask))
+        write(try restore.run(options, replacing: data, after: interrupted, ask: ask))
         return .success
     }
     let survivor = try SurvivingServer(path, kind: options.kind)
@@ -95,7 +96,7 @@ package func recoverCluster(
         oldSuffix: oldSuffix,
         advice: survivor.advice(
             path: path,
-            old: data.path + oldSuffix,
+            oldData: data.whereOldDataIs(oldSuffix),
             RestartCommands(ShellCommand(command), identity, launcher, others.neighbours, owner: ownership?.user)
         )
     )
@@ -259,8 +260,8 @@ private struct SurvivingServer {
 
     // MARK: What to do next
 
-    func advice(path: String, old: String, _ commands: RestartCommands) -> String {
-        let outcome = "\(losses)\nThe old data is in \(old); delete it when you are sure that you do not need it."
+    func advice(path: String, oldData: String, _ commands: RestartCommands) -> String {
+        let outcome = "\(losses)\n\(oldData)"
         if let program { return "\(outcome)\n\n\(program.nextSteps)\n" }
         return """
             Server \(identity.node.rawValue) is the only member of the new cluster \(commands.identity.cluster).

@@ -122,6 +122,22 @@ struct RecoveredData {
         throw CommandFailure(cannot: "create a directory for the old data in \(path)", fault)
     }
 
+    /// Tells the operator. A repeated command moves the result of the earlier one, so the first data is elsewhere.
+    func whereOldDataIs(_ suffix: String, after interrupted: Note? = nil) -> String {
+        let stem = suffix.prefix { $0 != "-" }
+        let earlier = Array((1...).lazy.map { $0 == 1 ? "\(stem)" : "\(stem)-\($0)" }.prefix { $0 != suffix })
+        let places =
+            if let interrupted {
+                "\(path)\(interrupted.oldSuffix), and the result of the interrupted attempt in \(path)\(suffix)"
+            } else if earlier.isEmpty {
+                path + suffix
+            } else {
+                "\(path)\(suffix), and data from before earlier attempts in "
+                    + earlier.map { path + $0 }.joined(separator: ", ")
+            }
+        return "The old data is in \(places); delete it when you are sure that you do not need it."
+    }
+
     /// Swaps in the new data, which must be complete. The caller has locked the directory.
     func replace(_ launcher: LaunchedCluster?, _ note: Note) throws {
         try replaceFile(
@@ -139,8 +155,8 @@ struct RecoveredData {
         try complete(launcher, note)
     }
 
-    /// Finishes an attempt that was interrupted after step 2, and returns its advice. Nil if there is no such attempt.
-    func resume() throws -> String? {
+    /// Finishes an attempt that was interrupted after step 2, and returns its note. Nil if there is no such attempt.
+    func resume() throws -> Note? {
         guard let staged = [readyPath, movingPath].first(where: exists) else { return nil }
         let (disk, lock) = try self.lock()
         defer { disk.close(lock) }
@@ -152,7 +168,7 @@ struct RecoveredData {
         else { throw CommandFailure(code: .dataError, message: "\(file) is missing or damaged. Restore a backup") }
         try exchangeFiles(note)
         try complete(ClusterID(hex: note.oldCluster).flatMap { try LaunchedCluster(of: givenPath, $0) }, note)
-        return note.advice
+        return note
     }
 
     func checkReplaceable() throws(CommandFailure) {

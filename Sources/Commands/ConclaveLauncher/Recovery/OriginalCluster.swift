@@ -1,0 +1,92 @@
+import ConclaveAdmin
+import ConclaveKeyValue
+import ConclaveNet
+import ConclaveProgram
+import ConclaveRaftLog
+import ConclaveStoreNode
+import RaftCore
+
+/// The store that runs at the client addresses in a backup. An empty directory knows no members, but a backup does.
+///
+/// Ids of clusters and directories are not compared, because they may have changed since the backup.
+struct OriginalCluster {
+    /// The answer of a server that has data.
+    struct Sighting {
+        var place: String
+        var hasLeader = false
+        /// The client address of each present member. Nil if the server does not tell.
+        var members: [NodeID: String]?
+    }
+
+    private let members: Configuration
+    private let ask: (NodeID, _ clientAddress: String) -> Sighting?
+
+    init(_ members: Configuration, ask: @escaping (NodeID, _ clientAddress: String) -> Sighting?) {
+        self.members = members
+        self.ask = ask
+    }
+
+    /// A backup without a readable configuration lists no server. The restore reports any damage.
+    init(of backup: SnapshotReader, password: Secret?) {
+        let members = (try? backup.configuration()).flatMap { Configuration(decoding: $0) }
+        self.init(members ?? .unknown) { Self.sighting(of: $0, at: $1, password: password) }
+    }
+
+    /// The member that had this client address.
+    func member(at address: HostAddress) -> NodeID? {
+        members.records.first { (try? HostAddress($0.clientAddress)) == address }?.id
+    }
+
+    /// Throws if the cluster runs without the server `id`. A restore in its place would start a second cluster for the
+    /// same clients. If that server runs too, or was never a member, the restore only makes a copy.
+    ///
+    /// - Parameter remedy: the last sentence of the refusal, which says how to make a copy.
+    func refuseSplit(at id: NodeID, remedy: String) throws(CommandFailure) {
+        let listed = members.record(of: id)?.clientAddress
+        if let listed, ask(id, listed) != nil { return }
+        let running = members.records.filter { $0.id != id }.compactMap { record in
+            ask(record.id, record.clientAddress).map { (id: record.id, seen: $0) }
+        }
+        let isMajority = !running.isEmpty && members.isQuorum(Set(running.map(\.id)))
+        guard isMajority || running.contains(where: \.seen.hasLeader) else { return }
+        // The server may have joined or moved since the backup.
+        let present = Set(running.compactMap { $0.seen.members?[id] })
+        if present.contains(where: { $0 != listed && ask(id, $0) != nil }) { return }
+        if listed == nil, present.isEmpty, running.allSatisfy({ $0.seen.members != nil }) { return }
+        let places = running.map { "server \($0.id.rawValue) \($0.seen.place)" }.joined(separator: ", ")
+        throw CommandFailure(
+            code: .usage,
+            message: """
+                a majority of the backup's cluster is running without server \(id.rawValue): \(places).
+                A restore would start a second cluster beside it. If server \(id.rawValue) has lost its data, let it \
+                join: 'conclave remove \(id.rawValue)', start it with --join and an empty directory, \
+                'conclave add \(id.rawValue) …'. \(RepairAdvice.joiningService).
+                Nothing was changed. \(remedy)
+                """
+        )
+    }
+
+    /// Nil unless that server answers there, and has data.
+    private static func sighting(of id: NodeID, at clientAddress: String, password: Secret?) -> Sighting? {
+        guard let address = try? HostAddress(clientAddress) else { return nil }
+        do throws(CommandFailure) {
+            var connection = try OtherServers.connect(to: address, password: password)
+            let info = try connection.ask(["RAFT.INFO"])
+            guard info.field("node_id")?.plainText == "\(id.rawValue)", info.field("last_index")?.number ?? 0 > 0 else {
+                return nil
+            }
+            let members = (try? connection.ask(["RAFT.NODE"]))?.elements.compactMap { member -> (NodeID, String)? in
+                guard let id = member.field("id")?.number, id > 0 else { return nil }
+                return (NodeID(UInt64(id)), member.field("client_address")?.plainText ?? "")
+            }
+            return Sighting(
+                place: "at \(address)",
+                hasLeader: info.field("leader_id")?.number != nil,
+                members: members.map { Dictionary($0, uniquingKeysWith: { $1 }) }
+            )
+        } catch {
+            // A server that refuses to answer is running, and may well have its data.
+            return error.code == .errorReply ? Sighting(place: "perhaps at \(address) (\(error.message))") : nil
+        }
+    }
+}
