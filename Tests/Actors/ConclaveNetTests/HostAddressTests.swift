@@ -49,13 +49,21 @@ struct HostAddressTests {
         var numeric = PeerAddresses(of: .loopback(port: 1))
         var named = PeerAddresses(of: try HostAddress("a.test:1"))
         let begun = [numeric.beginLookup(), named.beginLookup(), named.beginLookup()]
-        #expect(begun == [false, true, false])
-        let steps = [
-            named.resolved(try HostAddress("b.test:1"), addresses(1)), named.resolved(named.peer, .failure(failure)),
-        ]
-        #expect(steps == [.proceed, .fail(failure)])
-        let isBegunAgain = named.beginLookup()
+        #expect(begun.map { $0?.name } == [nil, named.peer, nil])
+        #expect(named.resolved(try #require(begun[1]), .failure(failure)) == .fail(failure))
+        let isBegunAgain = named.beginLookup() != nil
         #expect(isBegunAgain)
+    }
+
+    @Test("a fresh start forgets all addresses, and the lookup that is running", arguments: ["a.test:1", "b.test:1"])
+    func freshStart(name: String) throws {
+        var named = PeerAddresses(of: try HostAddress("a.test:1"))
+        #expect(try named.lookUp(addresses(1)) == .connect)
+        let earlier = named.beginLookup()
+        named.startAfresh(at: try HostAddress(name))
+        #expect(named.resolved(try #require(earlier), addresses(1)) == .proceed)
+        #expect(named.current == nil)
+        #expect(try named.lookUp(addresses(2)) == .connect)
     }
 
     @Test("addresses take turns, survive a failed lookup, and go when the name moves")
@@ -64,7 +72,7 @@ struct HostAddressTests {
         var tried: [UInt16?] = []
         var steps: [PeerAddresses.Step] = []
         for answer in [addresses(1, 2, 3), addresses(1, 3, 2), .failure(failure), addresses(2, 1, 3), addresses(4)] {
-            steps.append(named.resolved(named.peer, answer))
+            steps.append(try named.lookUp(answer))
             tried.append(named.current?.port)
             named.attemptFailed()
         }
@@ -75,12 +83,19 @@ struct HostAddressTests {
     @Test("until a lookup succeeds, a link tries the host from which its peer has connected")
     func observedAddress() throws {
         var named = PeerAddresses(of: try HostAddress("a.test:1"))
-        #expect(named.resolved(named.peer, .failure(failure)) == .fail(failure))
+        #expect(try named.lookUp(.failure(failure)) == .fail(failure))
         named.peerConnected(from: .loopback(port: 50_000))
         #expect(named.current == .loopback(port: 1))
-        #expect(named.resolved(named.peer, .failure(failure)) == .proceed)
-        #expect(named.resolved(named.peer, addresses(2)) == .connect)
+        #expect(try named.lookUp(.failure(failure)) == .proceed)
+        #expect(try named.lookUp(addresses(2)) == .connect)
         named.peerConnected(from: .loopback(port: 50_000))
         #expect(named.current == .loopback(port: 2))
+    }
+}
+
+extension PeerAddresses {
+    fileprivate mutating func lookUp(_ answer: Resolution) throws -> Step {
+        let lookup = beginLookup()
+        return resolved(try #require(lookup), answer)
     }
 }

@@ -5,12 +5,13 @@ import Testing
 @testable import ConclaveSimulator
 
 @Suite("Operators who follow the manual", .admitted(.computing)) struct ClusterLifeTests {
-    private func options(_ workload: WorkloadKind, seconds: Int) -> RaftRunOptions {
+    private func options(_ workload: WorkloadKind, seconds: Int, usesNames: Bool? = false) -> RaftRunOptions {
         var options = RaftRunOptions()
         options.use(workload)
         options.profile = .operators
         options.drawsSettings = !workload.isActorCluster
         options.faultPhase = .seconds(seconds)
+        options.usesNames = usesNames
         return options
     }
 
@@ -19,7 +20,7 @@ import Testing
         let preparations: [Procedure: Procedure] = [
             .rejoin: .stayAway, .removeAbsent: .addAbsent, .startOldMachine: .shrink,
         ]
-        var options = options(.register, seconds: 4)
+        var options = options(.register, seconds: 4, usesNames: true)
         options.procedures = [procedure, preparations[procedure] ?? procedure]
         // A sole founder cannot run most procedures.
         let hasRun = try (UInt64(0)..<20).contains {
@@ -30,7 +31,7 @@ import Testing
 
     @Test("a life repeats its steps, also across new clusters", arguments: [WorkloadKind.store, .register, .durable])
     func repeats(workload: WorkloadKind) throws {
-        var options = options(workload, seconds: 8)
+        var options = options(workload, seconds: 8, usesNames: nil)
         options.procedures = [.grow, .replace, .restore, .recover]
         options.isRepeated = true
         for seed in testSeeds(count: 1) { #expect(try RaftSimulation.run(seed: seed, options).answered > 0) }
@@ -68,9 +69,23 @@ import Testing
         #expect(counts["late-founder"] == 1 && counts["start-before-removal"] == 1)
     }
 
+    // With the rules of release 0.8.0, a remembered lookup or the old machine's own connection leads the link there.
+    @Test("P43: a removed machine gets no vote when its name moves to its successor")
+    func movedName() throws {
+        let counts = try RaftSimulation.run(seed: 3, options(.register, seconds: 30, usesNames: true)).procedureCounts
+        #expect(counts["old-machine-had-the-name"] != nil)
+    }
+
+    // The removed server keeps running, and the others are still linked to its port for actors.
+    @Test("the links of actors follow a name to the successor of a server")
+    func movedNameOfActors() throws {
+        let counts = try RaftSimulation.run(seed: 52, options(.durable, seconds: 9, usesNames: true)).procedureCounts
+        #expect(counts["removed-keeps-running"] != nil && counts["old-machine-had-the-name"] != nil)
+    }
+
     @Test("the scenario of a life replays it, and the verdict counts its procedures")
     func scenario() throws {
-        let options = options(.register, seconds: 3)
+        let options = options(.register, seconds: 3, usesNames: nil)
         let report = try RaftSimulation.run(seed: 1, options)
         let scenario = try ClusterScenario(text: ClusterScenario(seed: 1, options).description)
         var signature: UInt64?

@@ -18,8 +18,11 @@ final class ClusterLife<Program: LifeProgram>: FaultTarget {
     init(_ program: Program, _ options: RaftRunOptions) {
         self.program = program
         self.options = options
-        portTable = PortTable(story: program.site.story)
-        slowness = options.profile == .slow ? LastingSlowness(seed: program.site.simulation.seed) : nil
+        let simulation = program.site.simulation
+        var random = SimulationRandom(seed: ~simulation.seed &+ 11 << 40)
+        let usesNames = options.usesNames ?? (options.profile == .operators && random.happens(perMille: 750))
+        portTable = PortTable(story: program.site.story, names: usesNames ? NameServer(simulation) : nil)
+        slowness = options.profile == .slow ? LastingSlowness(seed: simulation.seed) : nil
     }
 
     var site: ClusterSite { program.site }

@@ -17,8 +17,10 @@ struct Era: Sendable {
 /// One data directory on its machine, with the options of its next start.
 final class Installation: Sendable {
     struct Options {
-        /// Raft's port. The next one is for clients or actors.
+        /// Raft's port. The next one is for clients or actors. With host names, each such pair has its own name.
         var port: UInt16
+        /// With host names, the end of the machine's IP address.
+        var machine: UInt16
         /// The ports of `--peers`. Empty means `--join`.
         var peers: [NodeID: UInt16] = [:]
         var isNewCluster = false
@@ -48,7 +50,7 @@ final class Installation: Sendable {
     }
 
     static func number(of id: NodeID, predecessors: Int) -> NodeID { NodeID(id.rawValue + 10 * UInt64(predecessors)) }
-    static func address(_ port: UInt16) -> String { HostAddress.loopback(port: port).description }
+    private static func host(_ port: UInt16) -> String { "db-\(port & ~1).test" }
 
     var id: NodeID { NodeID(number.rawValue % 10) }
     var name: String { "server-\(number.rawValue)" }
@@ -56,19 +58,19 @@ final class Installation: Sendable {
     /// Whether the server's standing has ever been `removed`.
     var hasReportedRemoval: Bool { reportedRemoval.withLock { $0 } }
 
-    /// The port may change only while the server is down.
+    /// The port and the machine may change only while the server is down.
     var options: Options {
         get { current.withLock { $0 } }
         set { current.withLock { $0 = newValue } }
     }
 
     var record: MemberRecord {
-        MemberRecord(id, peerAddress: Self.address(options.port), clientAddress: Self.address(options.port + 1))
+        MemberRecord(id, peerAddress: address(options.port), clientAddress: address(options.port + 1))
     }
 
     func configure(_ configuration: inout RaftServerConfiguration) {
         let options = options
-        let founders = options.peers.map { MemberRecord($0, peerAddress: Self.address($0 == id ? options.port : $1)) }
+        let founders = options.peers.map { MemberRecord($0, peerAddress: address($0 == id ? options.port : $1)) }
         configuration.id = id
         configuration.cluster = era.cluster
         configuration.own = record
@@ -83,11 +85,28 @@ final class Installation: Sendable {
 
     // MARK: Ports
 
+    /// The address at which other servers are told to look for this port.
+    func address(_ port: UInt16) -> String {
+        portTable.names == nil ? HostAddress.loopback(port: port).description : "\(Self.host(port)):\(port)"
+    }
+
+    var host: String { Self.host(options.port) }
+
+    /// Where this server listens for Raft.
+    var socket: SocketAddress {
+        let options = options
+        guard portTable.names != nil else { return .loopback(port: options.port) }
+        let ip = "10.0.\(options.machine >> 8).\(options.machine & 0xff)"
+        do { return try SocketAddress(host: ip, port: options.port, loopbackOnly: false) } catch {
+            preconditionFailure("\(error)")
+        }
+    }
+
     func transport(_ handshake: Handshake, over network: SimulatedNetwork, on machine: SimulatedMachine)
         -> any Transport
     {
-        let transport = AddressedTransport(of: number, handshake, over: network, portTable, on: machine)
-        portTable.add(transport, at: .loopback(port: options.port))
+        let transport = AddressedTransport(of: number, handshake, at: socket, over: network, portTable, on: machine)
+        portTable.add(transport)
         return transport
     }
 
@@ -98,14 +117,15 @@ final class Installation: Sendable {
         let transport = AddressedTransport(
             of: number,
             handshake,
+            at: socket.with(port: options.port + 1),
             over: network,
             portTable,
             on: machine,
             wrapSink: wrapSink
         )
-        portTable.add(transport, at: .loopback(port: options.port + 1))
+        portTable.add(transport)
         return transport
     }
 
-    func closePorts() { for port in options.port...options.port + 1 { portTable.close(.loopback(port: port)) } }
+    func closePorts() { for port in options.port...options.port + 1 { portTable.close(socket.with(port: port)) } }
 }

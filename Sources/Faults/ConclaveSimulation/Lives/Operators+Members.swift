@@ -18,6 +18,7 @@ extension Operators {
         case .addAbsent: absent == nil && !freeIDs.isEmpty
         case .removeAbsent: absent != nil
         case .startOldMachine: !stoppedOldMachines.isEmpty
+        case .restartWithoutNames: names != nil
         }
     }
 
@@ -37,6 +38,7 @@ extension Operators {
         case .addAbsent: try await addAbsent(freeIDs[0])
         case .removeAbsent: if let id = absent.take() { try await commit(.remove(id)) }
         case .startOldMachine: try startOldMachine(pick(stoppedOldMachines))
+        case .restartWithoutNames: try await restartWithoutNames(pick(present))
         }
     }
 
@@ -62,7 +64,9 @@ extension Operators {
         founders = ports
         hasLateFounder = count >= 3 && chooses("late-founder", oneIn: 3)
         if hasLateFounder { away = members.last }
+        if names != nil { record("host-names") }
         for member in members {
+            pointName(to: member)
             member.options.peers = founders
             member.options.isNewCluster = count == 1 || hasLateFounder
         }
@@ -75,8 +79,10 @@ extension Operators {
     /// Starts the server before or after the request, because the manual shows both.
     mutating func add(_ server: Installation) async throws {
         if oneIn(2) { try startNew(server) }
+        await prepareName(of: server)
         aim(at: server)
         try await commit(.add(MemberRecord(server.id, peerAddress: server.record.peerAddress, isToBePromoted: true)))
+        await finishName(of: server)
         members.append(server)
         if !life.ids.contains(server.number) { await pause(upTo: .milliseconds(500)) }
         try startNew(server)
@@ -94,7 +100,8 @@ extension Operators {
     private mutating func addAbsent(_ id: NodeID) async throws {
         absent = id
         aim(at: pick(present))
-        try await commit(.add(MemberRecord(id, peerAddress: Installation.address(nextPort()), isToBePromoted: true)))
+        let address = members[0].address(nextPort())
+        try await commit(.add(MemberRecord(id, peerAddress: address, isToBePromoted: true)))
     }
 
     private mutating func shrink(to count: Int) async throws {
@@ -131,11 +138,12 @@ extension Operators {
             life.stop(old)
             if chooses("start-before-removal", oneIn: 3) {
                 if id == old.id, life.host(old.number) == nil { earlyJoiner = new }
+                pointName(to: new)
                 try startNew(new)
             }
             await pause(upTo: .seconds(1))
         }
-        try await remove(old, freesAddress: keepsAddress)
+        try await remove(old, freesAddress: keepsAddress && names == nil)
         if !life.ids.contains(old.number), chooses("old-machine-during-replace", oneIn: 4) { try startOldMachine(old) }
         if oneIn(2) { await pause(upTo: .seconds(2)) }
         try await add(new)
@@ -153,11 +161,15 @@ extension Operators {
 
     // MARK: Machines
 
-    /// A single server announces its new address. If all move, they get the new addresses in `--peers`.
+    /// A single server announces its new address. If all move, they get the new addresses in `--peers`. Or the servers
+    /// keep their names, as replaced pods do.
     private mutating func move(_ servers: [Installation]) async throws {
+        let keepsNames = names != nil && chooses("move-with-name", oneIn: 2)
         for server in servers {
             life.stop(server)
-            server.options.port = nextPort()
+            if !keepsNames { server.options.port = nextPort() }
+            server.options.machine = nextMachine()
+            pointName(to: server)
         }
         aim(at: pick(servers))
         for server in servers {
@@ -175,7 +187,7 @@ extension Operators {
     mutating func rejoin() throws {
         guard let member = away.take() else { return }
         if life.host(member.number) == nil, chooses("late-founder-joins", oneIn: 2) {
-            member.options = Installation.Options(port: member.options.port)
+            member.options = Installation.Options(port: member.options.port, machine: member.options.machine)
         }
         aim(at: member)
         try life.start(member)

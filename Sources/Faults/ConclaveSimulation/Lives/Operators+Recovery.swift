@@ -87,7 +87,7 @@ extension Operators {
         let disk = try filledDisk(of: number) { [cluster = era.cluster] in try fill(cluster, MemberRecord(old.id), $0) }
         let time = UInt64(WrongClocks.epoch) + simulation.world.now / 1_000
         founders = [old.id: old.options.port]
-        let options = Installation.Options(port: old.options.port, peers: founders)
+        let options = Installation.Options(port: old.options.port, machine: old.options.machine, peers: founders)
         let data = Installation.RestoredData(disk: disk, timeMicroseconds: time)
         members = [Installation(number, in: era, options, life.portTable, restored: data)]
         away = nil

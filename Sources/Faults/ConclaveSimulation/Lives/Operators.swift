@@ -33,6 +33,7 @@ struct Operators<Program: LifeProgram>: Sendable {
     /// How many directories each id has had.
     private(set) var uses: [NodeID: Int] = [:]
     private var lastPort: UInt16 = 7_000
+    private var lastMachine: UInt16 = 0
     /// The first member that has reported its removal. That fails the run at its end, so it hides no lost write.
     private var misinformed: Installation?
 
@@ -106,6 +107,11 @@ struct Operators<Program: LifeProgram>: Sendable {
         return lastPort
     }
 
+    mutating func nextMachine() -> UInt16 {
+        lastMachine += 1
+        return lastMachine
+    }
+
     mutating func nextNumber(of id: NodeID) -> NodeID {
         defer { uses[id, default: 0] += 1 }
         return Installation.number(of: id, predecessors: uses[id] ?? 0)
@@ -113,7 +119,8 @@ struct Operators<Program: LifeProgram>: Sendable {
 
     /// A joiner with an empty directory, which has not started yet.
     mutating func newServer(_ id: NodeID, port: UInt16? = nil) -> Installation {
-        Installation(nextNumber(of: id), in: era, Installation.Options(port: port ?? nextPort()), life.portTable)
+        let options = Installation.Options(port: port ?? nextPort(), machine: nextMachine())
+        return Installation(nextNumber(of: id), in: era, options, life.portTable)
     }
 
     mutating func beginEra(after snapshot: LogPosition) {

@@ -11,6 +11,8 @@ package enum Procedure: String, CaseIterable, Sendable {
     case removeAbsent = "remove-absent"
     /// A former member starts from its disk.
     case startOldMachine = "start-old-machine"
+    /// A member restarts while no lookup succeeds.
+    case restartWithoutNames = "restart-without-names"
 
     /// Replacements are the most delicate, and need a cluster that has grown.
     package static let usual: [Procedure] =

@@ -9,9 +9,12 @@ internal import Synchronization
 ///
 /// A link dials until both sides accept the other's handshake, and drops frames until then. A `SimulatedNetwork`
 /// carries the frames. That knows each server by a number of its own, so several servers may have one id.
+/// A link finds the address of a name with the `PeerAddresses` of a real link.
 final class AddressedTransport: Transport {
     private struct Link {
-        var address: HostAddress
+        var addresses: PeerAddresses
+        /// Tells this link from an earlier one to the same peer.
+        let createdAt: UInt64
         /// The number of the server at the other end, while the link is up.
         var server: NodeID?
         var backoff = Backoff.links
@@ -28,6 +31,8 @@ final class AddressedTransport: Transport {
         var links = NumberedTable<NodeID, Link>()
         /// The handshakes of the servers that this one has accepted, by their numbers.
         var accepted = NumberedTable<NodeID, Handshake>()
+        /// From where each peer has last connected.
+        var sources = NumberedTable<NodeID, (address: SocketAddress, handshake: Handshake)>()
     }
 
     /// How long the link to a former peer stays open for its last frames.
@@ -35,6 +40,8 @@ final class AddressedTransport: Transport {
     /// A real transport works on its own actors, so nothing takes effect at once.
     private static let reactionTime = Duration.microseconds(200)
 
+    /// Where this transport listens.
+    let address: SocketAddress
     private let number: NodeID
     private let handshake: Handshake
     private let network: SimulatedNetwork
@@ -46,12 +53,14 @@ final class AddressedTransport: Transport {
     init(
         of number: NodeID,
         _ handshake: Handshake,
+        at address: SocketAddress,
         over network: SimulatedNetwork,
         _ portTable: PortTable,
         on machine: SimulatedMachine,
         wrapSink: @escaping SinkWrapper = { $0 }
     ) {
         self.number = number
+        self.address = address
         self.handshake = handshake
         self.network = network
         self.portTable = portTable
@@ -60,6 +69,7 @@ final class AddressedTransport: Transport {
     }
 
     var connectsOnSend: Bool { false }
+    var reachesOtherHosts: Bool { true }
     private var sink: (any TransportSink)? { state.withLock { $0.sink } }
 
     func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {
@@ -77,8 +87,8 @@ final class AddressedTransport: Transport {
 
     func redial(_ peer: NodeID) -> Bool {
         after(Self.reactionTime) { transport, _ in
-            transport.removeLink(to: peer, .moved)
             transport.updateLinks()
+            if let link = transport.link(to: peer) { transport.startAfresh(peer, at: link.addresses.peer) }
         }
         return true
     }
@@ -115,11 +125,26 @@ final class AddressedTransport: Transport {
         }
         for (peer, address) in wanted.sorted(by: { $0.key < $1.key }) {
             state.withLock { $0.links[peer]?.stopsAt = nil }
-            guard link(to: peer)?.address != address else { continue }
-            removeLink(to: peer, .moved)
-            state.withLock { $0.links[peer] = Link(address: address) }
-            dial(peer, after: Self.reactionTime)
+            if link(to: peer)?.addresses.peer != address { startAfresh(peer, at: address) }
+            closeIfRefused(peer)
         }
+    }
+
+    private func closeIfRefused(_ peer: NodeID) {
+        guard let server = link(to: peer)?.server, let other = state.withLock({ $0.accepted[server] }),
+            let refusal = sink?.refusal(of: other, isInbound: false)
+        else { return }
+        network.close(from: number, to: server)
+        linkDown(server, .refused(refusal))
+    }
+
+    private func startAfresh(_ peer: NodeID, at address: HostAddress) {
+        let before = link(to: peer) ?? Link(addresses: PeerAddresses(of: address), createdAt: network.world.now)
+        var addresses = before.addresses
+        addresses.startAfresh(at: address)
+        removeLink(to: peer, .moved)
+        state.withLock { $0.links[peer] = Link(addresses: addresses, createdAt: before.createdAt) }
+        dial(peer, after: Self.reactionTime)
     }
 
     private func removeLink(to peer: NodeID, _ reason: LinkFailure) {
@@ -135,12 +160,38 @@ final class AddressedTransport: Transport {
     private func dial(_ peer: NodeID, after delay: Duration) {
         let time = after(delay) { transport, time in
             guard let link = transport.link(to: peer), link.dialsAt == time, link.server == nil else { return }
-            if !transport.connect(to: peer, at: link.address) { transport.dialAgain(peer) }
+            transport.lookUp(peer)
+            transport.tryCurrentAddress(of: peer)
         }
         state.withLock { $0.links[peer]?.dialsAt = time }
     }
 
-    private func connect(to peer: NodeID, at address: HostAddress) -> Bool {
+    private func lookUp(_ peer: NodeID) {
+        guard let names = portTable.names else { return }
+        if let source = state.withLock({ $0.sources[peer] }), sink?.trustsSource(of: source.handshake) == true {
+            state.withLock { $0.links[peer]?.addresses.peerConnected(from: source.address) }
+        }
+        guard let lookup = state.withLock({ $0.links[peer]?.addresses.beginLookup() }) else { return }
+        // A link that has stopped gets no answer, although a new one may have the same peer.
+        let createdAt = link(to: peer)?.createdAt
+        names.resolve(lookup.name) { [weak self] resolution in
+            guard let self, link(to: peer)?.createdAt == createdAt else { return }
+            switch state.withLock({ $0.links[peer]?.addresses.resolved(lookup, resolution) }) {
+            case .connect: if link(to: peer)?.server == nil { tryCurrentAddress(of: peer) }
+            case .fail: dialAgain(peer)
+            case .proceed, nil: break
+            }
+        }
+    }
+
+    /// Without an address, the lookup's answer continues.
+    private func tryCurrentAddress(of peer: NodeID) {
+        guard let address = link(to: peer)?.addresses.current, !connect(to: peer, at: address) else { return }
+        state.withLock { $0.links[peer]?.addresses.attemptFailed() }
+        dialAgain(peer)
+    }
+
+    private func connect(to peer: NodeID, at address: SocketAddress) -> Bool {
         guard let other = portTable[address], network.mayConnect(from: number, to: other.number) else { return false }
         let isAccepted = other.accepts(self, expecting: .anyBut(other.handshake.node), isInbound: true)
         guard accepts(other, expecting: .exactly(peer), isInbound: false), isAccepted else { return false }
@@ -149,6 +200,9 @@ final class AddressedTransport: Transport {
         state.withLock { $0.links[peer]?.backoff.reset() }
         sink?.linkUp(peer, incarnation: other.handshake.incarnation)
         sink?.link(to: peer, speaks: version(of: peer))
+        if other.sink?.refusal(of: handshake, isInbound: false) == nil {
+            other.state.withLock { $0.sources[handshake.node] = (self.address, handshake) }
+        }
         // A peer that connects is alive, so the link to it need not wait for its next attempt.
         other.dial(handshake.node, after: Self.reactionTime)
         return true

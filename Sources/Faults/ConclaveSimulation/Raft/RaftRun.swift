@@ -30,6 +30,8 @@ package struct RaftRunOptions: Sendable {
     package var profile = FaultProfile.all
     /// What the profile `operators` draws from. A procedure that is listed twice is twice as likely.
     package var procedures = Procedure.usual
+    /// Whether the servers of the profile `operators` have host names. With nil, they do in three of four seeds.
+    package var usesNames: Bool?
     /// Overrides the faults derived from the seed.
     package var plan: FaultPlan?
     /// How long clients work under faults, in virtual time; 30 s by default.

@@ -380,6 +380,7 @@ final class WatchedTransport: Transport {
     }
 
     var connectsOnSend: Bool { transport.connectsOnSend }
+    var reachesOtherHosts: Bool { transport.reachesOtherHosts }
 
     func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {
         try transport.start(under: context, sink: WatchedSink(id: id, sink: sink, watch: watch))
@@ -427,6 +428,7 @@ private struct WatchedSink: TransportSink {
         sink.interpret(refusal, by: other, isInbound: isInbound)
     }
 
+    func trustsSource(of handshake: Handshake) -> Bool { sink.trustsSource(of: handshake) }
     func link(to peer: NodeID, speaks version: ProtocolVersion) { sink.link(to: peer, speaks: version) }
     func linkUp(_ peer: NodeID, incarnation: UInt64) { sink.linkUp(peer, incarnation: incarnation) }
     func linkDown(_ peer: NodeID, _ reason: LinkFailure) { sink.linkDown(peer, reason) }

@@ -81,6 +81,62 @@ extension Loopback {
             withExtendedLifetime(socket) {}
         }
 
+        @Test("a link does not try the host of a server that the sink does not trust")
+        func untrustedSource() async throws {
+            let socket = try Socket.reservePort()
+            let first = try server(1)
+            first.sink.judgement.trustsSources.withLock { $0 = false }
+            first.setPeer(NodeID(2), named: try HostAddress("peer.test:\(socket.port)"))
+            let old = try server(2, on: .loopback(port: socket.port))
+            old.setPeers([NodeID(1): first.address])
+            #expect(await old.sink.inbox.next() == .up(NodeID(1)))
+            old.send([1], to: 1)
+            #expect(await first.sink.inbox.next() == .frame([1], from: NodeID(2)))
+            let new = try server(2)
+            resolver.answer.withLock { $0 = .success([new.address]) }
+            #expect(await first.sink.inbox.next() == .up(NodeID(2)))
+            first.send([7], to: 2)
+            #expect(await new.sink.inbox.next() == .frame([7], from: NodeID(1)))
+            for server in [first, old, new] { await server.stop() }
+            withExtendedLifetime(socket) {}
+        }
+
+        @Test("after a redial, a link waits for a new lookup")
+        func redial() async throws {
+            let old = try server(2)
+            resolver.answer.withLock { $0 = .success([old.address]) }
+            let first = try server(1)
+            #expect(await first.sink.inbox.next() == .up(NodeID(2)))
+            resolver.answer.withLock { $0 = .failure(UnresolvedName(host: "peer.test", reason: "no such name")) }
+            first.redial(NodeID(2))
+            #expect(await first.sink.inbox.next() == .down(NodeID(2)))
+            // A link that remembers an address reports no unresolved name.
+            let _: Bool = await first.events.first { if case .linkFailed(_, .unresolved, _) = $0 { true } else { nil } }
+            for server in [first, old] { await server.stop() }
+        }
+
+        @Test("a link leaves a server that the sink refuses by now, and follows the name to its successor")
+        func replacedPeer() async throws {
+            let old = try server(2)
+            let new = try CarryingServer(2, peers: [:]) {
+                $0.handshake = Handshake(cluster: HandshakeTests.cluster, node: NodeID(2), incarnation: 12)
+                $0.secret = Secret([1])
+                $0.acceptsStrangers = true
+                $0.peerTimeout = .seconds(600)
+            }
+            resolver.answer.withLock { $0 = .success([old.address]) }
+            let first = try server(1)
+            #expect(await first.sink.inbox.next() == .up(NodeID(2)))
+            resolver.answer.withLock { $0 = .success([new.address]) }
+            first.sink.judgement.refusedIncarnation.withLock { $0 = 2 }
+            first.setPeer(NodeID(2), named: try HostAddress("peer.test:1"))
+            #expect(await first.sink.inbox.next() == .down(NodeID(2)))
+            #expect(await first.sink.inbox.next() == .up(NodeID(2)))
+            first.send([7], to: 2)
+            #expect(await new.sink.inbox.next() == .frame([7], from: NodeID(1)))
+            for server in [first, old, new] { await server.stop() }
+        }
+
         @Test("only a peer that cannot resolve names is given this server's IP address")
         func oldPeer() async throws {
             for newest in [ProtocolVersion.v5, .v6] {

@@ -36,6 +36,13 @@ struct CollectingSink: TransportSink {
     let inbox = Inbox<Brought>()
     let endings = Inbox<LinkFailure>()
     var refusesInbound = true
+    let judgement = Judgement()
+
+    /// What a test changes while the transport runs.
+    final class Judgement: Sendable {
+        let refusedIncarnation = Mutex(HandshakeTests.strangeIncarnation)
+        let trustsSources = Mutex(true)
+    }
 
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
         if frame.first == Self.nonsense { throw BadPayload() }
@@ -48,8 +55,9 @@ struct CollectingSink: TransportSink {
     }
     func refusal(of handshake: Handshake, isInbound: Bool) -> LinkRefusal? {
         if isInbound, !refusesInbound { return nil }
-        return handshake.incarnation == HandshakeTests.strangeIncarnation ? .incarnation : nil
+        return handshake.incarnation == judgement.refusedIncarnation.withLock { $0 } ? .incarnation : nil
     }
+    func trustsSource(of handshake: Handshake) -> Bool { judgement.trustsSources.withLock { $0 } }
 }
 
 /// A server's transport with its own actor system.
@@ -93,6 +101,8 @@ final class CarryingServer: Sendable {
     }
 
     func setPeer(_ peer: NodeID, named name: HostAddress) { transport.withLock { $0 }?.setPeers([peer: name]) }
+
+    func redial(_ peer: NodeID) { _ = transport.withLock { $0 }?.redial(peer) }
 
     func send(_ frame: [UInt8], to peer: UInt64) { transport.withLock { $0 }?.send(frame, to: NodeID(peer)) }
 
