@@ -69,7 +69,7 @@ import Testing
         #expect(try WriteAheadLog.identity(on: disk)?.cluster == (hasVoted ? .unnamed : restored))
     }
 
-    @Test("after a power cut while an unused log is removed, the server can still take the new id")
+    @Test("a power cut while an unused log is removed does not keep out the new id")
     func interruptedRemoval() throws {
         func create(_ cluster: ClusterID, on disk: MemoryDisk) throws -> LogIdentity {
             let identity = LogIdentity(cluster: cluster, node: NodeID(1), incarnation: 1)

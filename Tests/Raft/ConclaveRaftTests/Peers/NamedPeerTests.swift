@@ -115,7 +115,7 @@ extension Loopback {
             for server in [first, old] { await server.stop() }
         }
 
-        @Test("a link leaves a server that the sink refuses by now, and follows the name to its successor")
+        @Test("a link leaves a server that is refused by now, and finds its successor")
         func replacedPeer() async throws {
             let old = try server(2)
             let new = try CarryingServer(2, peers: [:]) {

@@ -71,7 +71,7 @@ import Testing
         #expect(core.listing(of: n3) == .unrecorded)
     }
 
-    @Test("P43: a snapshot for a demoted founder names the founder until the demotion is committed")
+    @Test("P43: chunks name a founder until its demotion is committed")
     func snapshotForDemotedFounder() {
         var core = RaftCore.lone(term: 1, log: [1, 1, 1])
         core.win()
