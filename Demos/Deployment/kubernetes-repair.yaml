@@ -1,4 +1,4 @@
-# An idle pod with the volume, the user and the secrets of one server of kubernetes.yaml, for the commands of a repair.
+# An idle pod with the volume, the user and the secrets of one server of kubernetes.yaml, for a repair or a restore.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -19,6 +19,8 @@ spec:
       volumeMounts:
         - {name: data, mountPath: /data}
         - {name: secrets, mountPath: /secrets, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
   volumes:
+    - {name: tmp, emptyDir: {}} # for the backup of a restore
     - {name: data, persistentVolumeClaim: {claimName: data-conclave-SERVER}}
     - {name: secrets, secret: {secretName: conclave, defaultMode: 0440}}

@@ -50,6 +50,11 @@ spec:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: conclave}}}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          labelSelector: {matchLabels: {app: conclave}}
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway # DoNotSchedule would exclude machines without a zone
       containers:
         - name: conclave
           image: registry.example/conclave:VERSION
@@ -57,7 +62,8 @@ spec:
             - node
             - --id=$(ID)
             - --peers=1=conclave-1.conclave-peers:7101,2=conclave-2.conclave-peers:7101,3=conclave-3.conclave-peers:7101
-            - --host=$(POD_IP)
+            - --host=0.0.0.0 # for IPv6, write "--host=::" with the quotes
+            # - --cluster-id=ID # after a restore
             - --client-port=7001
             - --http-port=7080
             - --data=/data
@@ -66,8 +72,6 @@ spec:
           env:
             - name: ID
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
-            - name: POD_IP # the address that probes use, whether it is IPv4 or IPv6
-              valueFrom: {fieldRef: {fieldPath: status.podIP}}
           resources:
             requests: {cpu: 500m}
             limits: {memory: 1Gi} # the server reads this limit
@@ -79,7 +83,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secrets, mountPath: /secrets, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
       volumes:
+        - {name: tmp, emptyDir: {}} # for backups
         - {name: secrets, secret: {secretName: conclave, defaultMode: 0440}}
   volumeClaimTemplates:
     - metadata: {name: data}
