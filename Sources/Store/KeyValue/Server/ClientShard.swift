@@ -22,7 +22,7 @@ struct ClientAddress: Sendable {
 /// the cluster as one request, see `SharedRequests`. And no system call falls between two connections' commands, which
 /// would evict this code from the processor's caches.
 struct ClientShard: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         case open(ClientEndpoint, id: UInt64)
         case client(ClientSlot, ClientConnectionMessage)
         /// The result of a shared request. The replies are in the order of the shares.
