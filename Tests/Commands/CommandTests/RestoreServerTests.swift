@@ -60,6 +60,7 @@ import Testing
         Situation(testDescription: "already removed", running: ["b", "c"], present: [2: "b"], isRefused: true),
         Situation(testDescription: "added later", id: 4, running: ["a", "b"], present: [4: "d"], isRefused: true),
         Situation(testDescription: "unknown members", id: 4, running: ["a", "b"], present: nil, isRefused: true),
+        Situation(testDescription: "a new id for a replacement", id: 4, running: ["a", "c"], isRefused: true),
         Situation(testDescription: "a rehearsal", running: ["a", "b", "c"], hasLeader: true, isRefused: false),
         Situation(testDescription: "a rehearsal with a new id", id: 9, running: ["a", "b", "c"], isRefused: false),
         Situation(testDescription: "moved", running: ["b", "c", "d"], present: [1: "d"], isRefused: false),
@@ -76,6 +77,16 @@ import Testing
         }
         let isAllowed = (try? original.refuseSplit(at: NodeID(situation.id), remedy: "")) != nil
         #expect(isAllowed != situation.isRefused)
+    }
+
+    @Test("a launcher does not take the address of a missing server that has joined since the backup")
+    func laterMember() throws {
+        let present = [NodeID(1): "127.0.0.1:1", NodeID(2): "127.0.0.1:2"]
+        let original = OriginalCluster(members(at: ["127.0.0.1:1"])) { id, address in
+            id == NodeID(1) ? OriginalCluster.Sighting(place: address, hasLeader: true, members: present) : nil
+        }
+        #expect(throws: CommandFailure.self) { try original.refuseSplit(taking: [.loopback(port: 2)], remedy: "") }
+        try original.refuseSplit(taking: [.loopback(port: 3)], remedy: "")
     }
 
     @Test("both commands ask the backup's members, and name the repair")
@@ -116,7 +127,7 @@ import Testing
         let text = try await restore(file)
         #expect(try identity(in: "data.old") == first)
         let old = temporary["data.old"]
-        #expect(text.contains(isInterrupted ? "The old data is in \(old), and" : "earlier attempts in \(old);"))
+        #expect(text.contains(isInterrupted ? "The old data is in \(old);" : "earlier attempts is in \(old)."))
         #expect(text.contains("\(old)-2"))
     }
 }

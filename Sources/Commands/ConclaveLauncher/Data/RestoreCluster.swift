@@ -28,13 +28,9 @@ extension ClusterDirectory {
         let path = options.dataDirectory
         let backup = try openBackup(file, readsAll: false)
         let plan = ClusterPlan(options, clusterID: .random())
-        let original = OriginalCluster(of: backup, password: options.access.password)
-        for server in plan.servers {
-            guard let id = original.member(at: plan.access.advertisedHost.with(port: server.clientPort)) else {
-                continue
-            }
-            try original.refuseSplit(at: id, remedy: "For a copy, choose another --port")
-        }
+        let addresses = plan.servers.map { plan.access.advertisedHost.with(port: $0.clientPort) }
+        try OriginalCluster(of: backup, password: options.access.password)
+            .refuseSplit(taking: addresses, remedy: "For a copy, choose another --port")
         let isNew = !FileManager.default.fileExists(atPath: path)
         try makeDataDirectory(path)
         // Check first, to leave no lock file among other data. Check again under the lock.

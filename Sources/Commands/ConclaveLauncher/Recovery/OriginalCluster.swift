@@ -32,27 +32,41 @@ struct OriginalCluster {
         self.init(members ?? .unknown) { Self.sighting(of: $0, at: $1, password: password) }
     }
 
-    /// The member that had this client address.
-    func member(at address: HostAddress) -> NodeID? {
-        members.records.first { (try? HostAddress($0.clientAddress)) == address }?.id
+    /// Like `refuseSplit(at:)`, for new servers that would have these client addresses.
+    func refuseSplit(taking addresses: [HostAddress], remedy: String) throws(CommandFailure) {
+        let running = askMembers()
+        let listed = members.records.map { ($0.id, $0.clientAddress) }
+        for (id, address) in listed + running.flatMap({ $0.seen.members ?? [:] })
+        where addresses.contains(where: { $0 == (try? HostAddress(address)) }) {
+            try refuseSplit(at: id, among: running, remedy: remedy)
+        }
     }
 
     /// Throws if the cluster runs without the server `id`. A restore in its place would start a second cluster for the
-    /// same clients. If that server runs too, or was never a member, the restore only makes a copy.
+    /// same clients. If that server runs too, the restore only makes a copy.
     ///
     /// - Parameter remedy: the last sentence of the refusal, which says how to make a copy.
     func refuseSplit(at id: NodeID, remedy: String) throws(CommandFailure) {
-        let listed = members.record(of: id)?.clientAddress
-        if let listed, ask(id, listed) != nil { return }
-        let running = members.records.filter { $0.id != id }.compactMap { record in
-            ask(record.id, record.clientAddress).map { (id: record.id, seen: $0) }
+        try refuseSplit(at: id, among: askMembers(), remedy: remedy)
+    }
+
+    private func askMembers() -> [(id: NodeID, seen: Sighting)] {
+        members.records.compactMap { record in ask(record.id, record.clientAddress).map { (record.id, $0) } }
+    }
+
+    private func refuseSplit(at id: NodeID, among running: [(id: NodeID, seen: Sighting)], remedy: String)
+        throws(CommandFailure)
+    {
+        let ids = Set(running.map(\.id))
+        guard !ids.contains(id), !ids.isEmpty, members.isQuorum(ids) || running.contains(where: \.seen.hasLeader)
+        else { return }
+        // Servers may have joined or moved since the backup.
+        if let present = (running.first(where: \.seen.hasLeader) ?? running[0]).seen.members {
+            func answers(_ id: NodeID) -> Bool { ids.contains(id) || present[id].flatMap { ask(id, $0) } != nil }
+            // A new id may be meant for the replacement of any member.
+            let isNew = present[id] == nil && members.record(of: id) == nil
+            if isNew ? present.keys.allSatisfy(answers) : answers(id) { return }
         }
-        let isMajority = !running.isEmpty && members.isQuorum(Set(running.map(\.id)))
-        guard isMajority || running.contains(where: \.seen.hasLeader) else { return }
-        // The server may have joined or moved since the backup.
-        let present = Set(running.compactMap { $0.seen.members?[id] })
-        if present.contains(where: { $0 != listed && ask(id, $0) != nil }) { return }
-        if listed == nil, present.isEmpty, running.allSatisfy({ $0.seen.members != nil }) { return }
         let places = running.map { "server \($0.id.rawValue) \($0.seen.place)" }.joined(separator: ", ")
         throw CommandFailure(
             code: .usage,

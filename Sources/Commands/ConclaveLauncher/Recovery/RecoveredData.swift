@@ -126,16 +126,15 @@ struct RecoveredData {
     func whereOldDataIs(_ suffix: String, after interrupted: Note? = nil) -> String {
         let stem = suffix.prefix { $0 != "-" }
         let earlier = Array((1...).lazy.map { $0 == 1 ? "\(stem)" : "\(stem)-\($0)" }.prefix { $0 != suffix })
-        let places =
-            if let interrupted {
-                "\(path)\(interrupted.oldSuffix), and the result of the interrupted attempt in \(path)\(suffix)"
-            } else if earlier.isEmpty {
-                path + suffix
-            } else {
-                "\(path)\(suffix), and data from before earlier attempts in "
-                    + earlier.map { path + $0 }.joined(separator: ", ")
-            }
-        return "The old data is in \(places); delete it when you are sure that you do not need it."
+        func advice(_ suffix: String) -> String {
+            "The old data is in \(path)\(suffix); delete it when you are sure that you do not need it."
+        }
+        if let interrupted {
+            return "\(advice(interrupted.oldSuffix))\n\(path)\(suffix) has only the result of the interrupted attempt."
+        }
+        if earlier.isEmpty { return advice(suffix) }
+        return "\(advice(suffix))\nThe data from before earlier attempts is in "
+            + "\(earlier.map { path + $0 }.joined(separator: ", ")). It may have writes that no other directory has."
     }
 
     /// Swaps in the new data, which must be complete. The caller has locked the directory.
