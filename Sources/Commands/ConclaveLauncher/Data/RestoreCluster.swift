@@ -28,8 +28,11 @@ extension ClusterDirectory {
         let path = options.dataDirectory
         let backup = try openBackup(file, readsAll: false)
         let plan = ClusterPlan(options, clusterID: .random())
-        let addresses = plan.servers.map { plan.access.advertisedHost.with(port: $0.clientPort) }
-        try OriginalCluster(of: backup, password: options.access.password)
+        let host = plan.access.host
+        let hosts = [plan.access.advertisedHost, host.isWildcard ? .loopback(port: 0) : HostAddress(host)]
+        let addresses = plan.servers.flatMap { server in hosts.map { $0.with(port: server.clientPort) } }
+        // The password is for the new cluster. The backup's addresses may belong to other machines by now.
+        try OriginalCluster(of: backup, password: nil)
             .refuseSplit(taking: addresses, remedy: "For a copy, choose another --port")
         let isNew = !FileManager.default.fileExists(atPath: path)
         try makeDataDirectory(path)

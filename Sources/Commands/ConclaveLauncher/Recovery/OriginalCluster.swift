@@ -4,7 +4,9 @@ import ConclaveNet
 import ConclaveProgram
 import ConclaveRaftLog
 import ConclaveStoreNode
+import Dispatch
 import RaftCore
+import Synchronization
 
 /// The store that runs at the client addresses in a backup. An empty directory knows no members, but a backup does.
 ///
@@ -19,9 +21,9 @@ struct OriginalCluster {
     }
 
     private let members: Configuration
-    private let ask: (NodeID, _ clientAddress: String) -> Sighting?
+    private let ask: @Sendable (NodeID, _ clientAddress: String) -> Sighting?
 
-    init(_ members: Configuration, ask: @escaping (NodeID, _ clientAddress: String) -> Sighting?) {
+    init(_ members: Configuration, ask: @escaping @Sendable (NodeID, _ clientAddress: String) -> Sighting?) {
         self.members = members
         self.ask = ask
     }
@@ -50,8 +52,17 @@ struct OriginalCluster {
         try refuseSplit(at: id, among: askMembers(), remedy: remedy)
     }
 
+    /// Asks all at once, because each lookup or server may hang.
     private func askMembers() -> [(id: NodeID, seen: Sighting)] {
-        members.records.compactMap { record in ask(record.id, record.clientAddress).map { (record.id, $0) } }
+        let running = Mutex<[(id: NodeID, seen: Sighting)]>([])
+        let group = DispatchGroup()
+        for record in members.records {
+            DispatchQueue(label: "conclave.ask").async(group: group) { [ask] in
+                if let seen = ask(record.id, record.clientAddress) { running.withLock { $0.append((record.id, seen)) } }
+            }
+        }
+        group.wait()
+        return running.withLock { $0 }.sorted { $0.id < $1.id }
     }
 
     private func refuseSplit(at id: NodeID, among running: [(id: NodeID, seen: Sighting)], remedy: String)

@@ -39,6 +39,8 @@ final class AddressedTransport: Transport {
     private static let grace = Duration.seconds(1)
     /// A real transport works on its own actors, so nothing takes effect at once.
     private static let reactionTime = Duration.microseconds(200)
+    /// When a link that has no address yet begins its next attempt.
+    private static let attemptTime = SimulatedNetwork.defaultLinkTimeout / 2
 
     /// Where this transport listens.
     let address: SocketAddress
@@ -184,9 +186,9 @@ final class AddressedTransport: Transport {
         }
     }
 
-    /// Without an address, the lookup's answer continues.
     private func tryCurrentAddress(of peer: NodeID) {
-        guard let address = link(to: peer)?.addresses.current, !connect(to: peer, at: address) else { return }
+        guard let address = link(to: peer)?.addresses.current else { return dial(peer, after: Self.attemptTime) }
+        if connect(to: peer, at: address) { return }
         state.withLock { $0.links[peer]?.addresses.attemptFailed() }
         dialAgain(peer)
     }

@@ -101,6 +101,24 @@ extension Loopback {
             withExtendedLifetime(socket) {}
         }
 
+        @Test("while its lookup hangs, a link goes to the peer's host as soon as the sink trusts that")
+        func trustedLater() async throws {
+            let socket = try Socket.reservePort()
+            resolver.answer.withLock { $0 = nil }
+            let first = try server(1)
+            first.sink.judgement.trustsSources.withLock { $0 = false }
+            first.setPeer(NodeID(2), named: try HostAddress("peer.test:\(socket.port)"))
+            let added = try server(2, on: .loopback(port: socket.port))
+            added.setPeers([NodeID(1): first.address])
+            #expect(await added.sink.inbox.next() == .up(NodeID(1)))
+            added.send([1], to: 1)
+            #expect(await first.sink.inbox.next() == .frame([1], from: NodeID(2)))
+            first.sink.judgement.trustsSources.withLock { $0 = true }
+            #expect(await first.sink.inbox.next() == .up(NodeID(2)))
+            for server in [first, added] { await server.stop() }
+            withExtendedLifetime(socket) {}
+        }
+
         @Test("after a redial, a link waits for a new lookup")
         func redial() async throws {
             let old = try server(2)
