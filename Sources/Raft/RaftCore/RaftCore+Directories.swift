@@ -51,6 +51,9 @@ extension RaftCore {
         return newer.map(Listing.recorded) ?? configuration.listing(of: peer)
     }
 
+    /// The leader, or the one that takes this empty joiner for a founder.
+    package var leaderToReach: NodeID? { leader ?? (isEmptyJoiner ? mistakenLeader?.id : nil) }
+
     /// The incarnation in the `listing` of each other server that has one.
     package var peerIncarnations: [NodeID: UInt64] {
         var incarnations: [NodeID: UInt64] = [:]
@@ -96,8 +99,12 @@ extension RaftCore {
         guard receiver == .founder else { return false }
         // This leader has already treated this directory as its learner.
         if message.term == term, hardState.vote == message.from { return true }
-        if message.term > max(term, mistakenTerm) {
-            mistakenTerm = message.term
+        if message.term > max(term, mistakenLeader?.term ?? .zero) {
+            mistakenLeader = (message.from, message.term)
+            // This server's request to become a learner must reach that directory, and not its predecessor.
+            if let sender = message.sender, let last = message.shownLog, isEmptyJoiner {
+                newerPeers.record(message.from, incarnation: sender, last: last)
+            }
             output.events.append(
                 .warning(
                     "server \(message.from.rawValue) takes this joining server for a founder. If this server does not "

@@ -66,8 +66,8 @@ package struct RaftCore: Sendable {
     var newerPeers = NewerPeers()
     /// The `sender` of the message that `step` is handling.
     var lastSender: UInt64?
-    /// The last term whose leader has taken this joiner for a founder.
-    var mistakenTerm = Term.zero
+    /// The last leader that has taken this joiner for a founder.
+    var mistakenLeader: (id: NodeID, term: Term)?
 
     // Role and elections.
 

@@ -83,12 +83,6 @@ import Testing
         #expect(counts["removed-keeps-running"] != nil && counts["old-machine-had-the-name"] != nil)
     }
 
-    // That predecessor has the leader's id and name, and connects to the joiner first.
-    @Test("a joiner does not stay linked to its leader's predecessor")
-    func predecessorOfLeader() throws {
-        #expect(try RaftSimulation.run(seed: 279, options(.store, seconds: 30, usesNames: true)).answered > 0)
-    }
-
     @Test("the scenario of a life replays it, and the verdict counts its procedures")
     func scenario() throws {
         let options = options(.register, seconds: 3, usesNames: nil)

@@ -71,6 +71,23 @@ struct MembershipLinkTests {
         core.step(message)
     }
 
+    @Test("a joiner redials its leader whenever the link leads to another directory", arguments: [false, true])
+    func predecessorOfLeader(isTakenForFounder: Bool) {
+        let directory = DataDirectory(incarnation: 1, isJoiner: true)
+        var core = RaftCore(id: n1, directory: directory, configuration: .unknown, seed: 1)
+        let append = AppendEntries(previous: .start, entries: [], leaderCommit: .zero, readRound: .zero, session: .zero)
+        var message = RaftMessage(from: n2, to: n1, term: Term(3), kind: .appendEntries(append))
+        message.sender = 12
+        message.receiver = isTakenForFounder ? .founder : .unrecorded
+        core.step(message)
+        var book = AddressBook(own: record(n1, 8001, incarnation: 1), operatorRecords: [])
+        let doubtful = [UInt64(2), 2, 12].map { incarnation in
+            book.linkUp(n2, incarnation: incarnation)
+            return book.doubtfulLinks(core)
+        }
+        #expect(doubtful == [[n2], [n2], []])
+    }
+
     @Test("a member that has moved is recorded at its new address, despite its old link")
     func moved() {
         var core = leader(recording: 7)

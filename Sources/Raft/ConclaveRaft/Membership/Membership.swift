@@ -83,7 +83,7 @@ struct Membership {
         switch consume message {
         case .linkUp(let peer, let incarnation):
             addressBook.linkUp(peer, incarnation: incarnation)
-            if peer == core.leader { followed = nil }
+            if peer == core.leaderToReach { followed = nil }
             core.peerConnected()
             if let own { outbox.send(.introduction(introduction(own, for: peer)), to: peer) }
             // A joining server knows no voters. A founder would take its question for a confirmation.
