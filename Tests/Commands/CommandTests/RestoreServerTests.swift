@@ -79,7 +79,7 @@ import Testing
         #expect(isAllowed != situation.isRefused)
     }
 
-    @Test("a launcher does not take the address of a missing server that has joined since the backup")
+    @Test("a launcher does not take the address of a missing server added since the backup")
     func laterMember() throws {
         let present = [NodeID(1): "127.0.0.1:1", NodeID(2): "127.0.0.1:2"]
         let original = OriginalCluster(members(at: ["127.0.0.1:1"])) { id, address in

@@ -101,7 +101,7 @@ extension Loopback {
             withExtendedLifetime(socket) {}
         }
 
-        @Test("while its lookup hangs, a link goes to the peer's host as soon as the sink trusts that")
+        @Test("while its lookup hangs, a link goes to the peer's host once the sink trusts that")
         func trustedLater() async throws {
             let socket = try Socket.reservePort()
             resolver.answer.withLock { $0 = nil }
