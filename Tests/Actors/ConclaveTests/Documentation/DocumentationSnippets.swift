@@ -1,5 +1,7 @@
 // Examples of Sources/Manual/Concepts.md
 // Examples of Sources/Manual/Reference/ActorRules.md
+// Examples of Sources/Manual/Reference/PatternRules.md
+// Examples of Sources/Manual/Reference/ProcessEffects.md
 // Examples of Sources/Manual/Reference/FromSwiftActors.md
 // DocumentationTests runs them.
 
