@@ -6,11 +6,17 @@ import unittest
 from pathlib import Path
 
 SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "contract"
-ARTICLE = "Sources/Manual/Reference/Contract.md"
+INDEX = "Sources/Manual/Reference/Contract.md"
+ARTICLE = "Sources/Manual/Reference/AskRules.md"
+OTHER = "Sources/Manual/Reference/MailRules.md"
+GUIDE = "Sources/Manual/Actors/Asks.md"
 PAGE = "Sources/Internals/Asks.md"
 TESTS = "Tests/Actors/AskTests.swift"
 CLEAN = {
-    ARTICLE: "# The contract\n\n### Ask\n\nAn *ask* has a reply.\n\n**ask-1** An ask ends:\n\n- in time\n",
+    INDEX: "# The contract\n\nClocks may drift.\n\n### Pages\n\n| ask | Asks |\n",
+    OTHER: "# Mail\n\n## Overview\n\nMail arrives.\n",
+    GUIDE: "# Asks\n",
+    ARTICLE: "# Asks\n\n## Promises\n\n### Ask\n\nAn *ask* has a reply.\n\n**ask-1** An ask ends:\n\n- in time\n",
     PAGE: "A link flaps: ask-1. Text is utf-8.\n",
     TESTS: '// Asks\n@Test(\n    "an ask ends",\n    .proves("ask-1"),\n    arguments: [1]\n)\n',
 }
@@ -31,6 +37,11 @@ class ContractTests(unittest.TestCase):
         result = check({})
         self.assertEqual((result.returncode, result.stderr), (0, ""))
 
+    def test_promises_of_all_pages_count_and_prose_may_follow_them(self) -> None:
+        result = check({OTHER: f"\n## Promises\n\n### Replies\n{SECOND_PROMISE}\n\n## Limits\n\nAn ask has a timeout.\n",
+                        TESTS: '@Test("a reply", .proves("ask-2"))'})
+        self.assertEqual((result.returncode, result.stdout), (0, "2 promises, each with a test\n"))
+
     def test_each_gap_is_named(self) -> None:
         for additions, message in [
             ({ARTICLE: SECOND_PROMISE}, "ask-2 has no test"),
@@ -38,6 +49,18 @@ class ContractTests(unittest.TestCase):
             ({ARTICLE: SECOND_PROMISE, TESTS: '/*\n@Test("removed", .proves("ask-2"))\n*/'}, "ask-2 has no test"),
             ({ARTICLE: "\n**ask-1** A reply works once."}, "2 promises are called ask-1"),
             ({ARTICLE: "\n### Replies\n\nA reply works once."}, "does not begin with an identifier"),
+            ({OTHER: f"\n## Promises\n{SECOND_PROMISE}"}, "ask-2 has no test"),
+            ({OTHER: "\n## Promises\n\n**ask-1** Again."}, f"{ARTICLE} and {OTHER}: 2 promises are called ask-1"),
+            ({OTHER: "\n## Promises\n\nAn *ask* has none."}, "2 promises are called *ask*"),
+            ({OTHER: "\n## Promises\n\nMostly.\n\n### Mail\n"}, '"Mostly." does not begin with an identifier'),
+            ({OTHER: "\n## Promises\n\n- in order"}, "does not begin with an identifier"),
+            ({ARTICLE: "\n### Replies\n\n- once"}, "does not begin with an identifier"),
+            ({ARTICLE: "\n### Replies\nA reply works once."}, "does not begin with an identifier"),
+            ({ARTICLE: "**ask-2** A reply works once."}, "ask-2 does not begin a paragraph"),
+            ({ARTICLE: f"\n## Limits\n{SECOND_PROMISE}"}, f"{ARTICLE}: ask-2 is not under"),
+            ({OTHER: SECOND_PROMISE}, f"{OTHER}: ask-2 is not under"),
+            ({GUIDE: f"\n## Promises\n{SECOND_PROMISE}"}, f"{GUIDE}: ask-2 is not under"),
+            ({INDEX: "\nNo promise holds in a restart."}, "follows the overview"),
             ({TESTS: '@Test("a reply", .proves("ask-1", "ask-2"))'}, f"{TESTS}:7: ask-2 is not a promise"),
             ({TESTS: '@Test("a reply", .proves("ask1"))'}, "ask1 is not a promise"),
             ({TESTS: '@Test(.proves("ask-1"))'}, f"{TESTS}:7: write the trait as"),

@@ -1,14 +1,19 @@
 """Scripts/rules/promises finds each change to a promise of the last release."""
 
+import os
 import re
 import subprocess
 import sys
 import tempfile
 import unittest
+from itertools import zip_longest
 from pathlib import Path
 
 SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "rules" / "promises"
-RELEASED = ("# The contract\n\nClocks may drift.\n\n### Ask\n\nAn *ask* has a reply.\n\n"
+# A form feed begins the next page.
+PAGES = ["Contract.md", "AskRules.md", "ReplyRules.md"]
+RELEASED = ("# The contract\n\nClocks may drift.\n\n### Pages\n\n| ask | Asks |\n"
+            "\f# Asks\n\nAsks are common.\n\n## Promises\n\n### Ask\n\nAn *ask* has a reply.\n\n"
             "**ask-1** An ask [ends](Asks.md):\n\n- in time\n\n**ask-2** A reply works once.\n")
 NARROWER = RELEASED.replace("works once", "works once, unless it is late")
 NEVER_KEPT = "never kept (0.9.0, 0.10.0)"
@@ -18,16 +23,19 @@ class PromisesTests(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.script = SCRIPT
-        (self.root / "Sources/Manual").mkdir(parents=True)
+        (self.root / "Sources/Manual/Reference").mkdir(parents=True)
         for folder in ("0.2.0", "0.9.0", "0.10.0", "format-1"):
             (self.root / "Tests/Releases" / folder).mkdir(parents=True)
         (self.root / "Tests/Releases/0.10.0/promises.txt").write_text(self.check(RELEASED, "", "--record").stdout)
 
     def check(self, contract, table="", *words):
-        (self.root / "Sources/Manual/Contract.md").write_text(contract)
+        for page, text in zip_longest(PAGES, contract.split("\f"), fillvalue=""):
+            (self.root / "Sources/Manual/Reference" / page).write_text(text)
         (self.root / "Tests/Releases/changed-promises.txt").write_text(f"# A comment\n{table}")
         command = [sys.executable, self.script, "--root", self.root, *words]
-        return subprocess.run(command, capture_output=True, text=True, check=False)
+        # A copy of the script has no library beside it.
+        environment = {**os.environ, "PYTHONPATH": str(SCRIPT.parents[1] / "lib")}
+        return subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
 
     def grant(self, release: str, name: str, row: str) -> None:
         """Continues with a copy of the script that grants the checksum of this row to one promise."""
@@ -43,6 +51,16 @@ class PromisesTests(unittest.TestCase):
         result = self.check(contract)
         self.assertEqual((result.returncode, result.stderr), (0, ""))
 
+    def test_a_move_to_another_page_and_other_prose_need_no_row(self):
+        contract = RELEASED.replace("**ask-2**", "\f# Replies\n\n## Promises\n\n### Replies\n\n**ask-2**")
+        contract = contract.replace("common", "rare").replace("| Asks |", "| Replies |")
+        result = self.check(contract + "\n## Limits\n\nNone.")
+        self.assertEqual((result.returncode, result.stderr), (0, ""))
+
+    def test_a_malformed_contract_is_not_recorded(self):
+        result = self.check(RELEASED + "\nUnless it is late.", "", "--record")
+        self.assertEqual((result.returncode, result.stdout), (1, ""))
+
     def test_each_change_is_named(self):
         for old, new, message in [
             ("works once", "works once, unless it is late", "ask-2 has changed"),
@@ -50,6 +68,9 @@ class PromisesTests(unittest.TestCase):
             ("has a reply", "may have a reply", "*ask* has changed"),
             ("may drift", "may not drift", "overview has changed"),
             ("**ask-2** A reply works once.", "", "ask-2 is gone"),
+            ("**ask-2**", "## Limits\n\n**ask-2**", "ask-2 is not under"),
+            ("works once.", "works once.\n\nUnless it is late.", "does not begin with an identifier"),
+            ("works once.", "works once.\f## Promises\n\n**ask-2** Or twice.", "2 promises are called ask-2"),
         ]:
             with self.subTest(new):
                 result = self.check(RELEASED.replace(old, new))
