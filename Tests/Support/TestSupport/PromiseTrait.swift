@@ -1,6 +1,6 @@
 package import Testing
 
-/// Names the promises of the article *The contract* that a test checks.
+/// Names the promises of the manual's reference that a test checks.
 ///
 /// `Scripts/contract` reads the trait from the source, so it must follow the test's title directly:
 /// `@Test("title", .proves("mail-1", "mail-3"))`.
