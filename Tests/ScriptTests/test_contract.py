@@ -38,7 +38,7 @@ class ContractTests(unittest.TestCase):
         self.assertEqual((result.returncode, result.stderr), (0, ""))
 
     def test_promises_of_all_pages_count_and_prose_may_follow_them(self) -> None:
-        result = check({OTHER: f"\n## Promises\n\n### Replies\n{SECOND_PROMISE}\n\n## Limits\n\nAn ask has a timeout.\n",
+        result = check({OTHER: f"\n## Promises\n\n### Replies\n{SECOND_PROMISE}\n\n## Limits\n\nAsks time out.\n",
                         TESTS: '@Test("a reply", .proves("ask-2"))'})
         self.assertEqual((result.returncode, result.stdout), (0, "2 promises, each with a test\n"))
 
