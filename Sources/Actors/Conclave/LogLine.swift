@@ -39,7 +39,7 @@ public struct LogLine: Hashable, Sendable {
     public let level: Level
     /// A sentence for people to read. The wording may change in any version.
     public let text: String
-    /// The same facts for a structured log. Each line has `system` and `event`: <doc:ActorRules> lists the others.
+    /// The same facts for a structured log. Each line has `system` and `event`: <doc:ProcessEffects> lists the others.
     public private(set) var fields: [String: String]
 
     package init(_ level: Level, _ text: String, event: String, _ fields: [String: String] = [:]) {
