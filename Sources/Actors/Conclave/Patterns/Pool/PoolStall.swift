@@ -1,4 +1,6 @@
 /// Decides when to report that a pool is stuck. A plain value: the caller passes the time, in nanoseconds.
+///
+/// The pool checks when a job finds no free worker, and when a caller times out.
 struct PoolStall {
     /// Shorter stalls are not reported.
     static var minimumNanoseconds: UInt64 { 100_000_000 }
