@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveSystem
+import ConclaveTestSupport
 import Foundation
 import SocketTestSupport
 import Testing
@@ -44,7 +45,11 @@ extension Loopback {
             }
         }
 
-        @Test("a client that sends after the actor's end still gets the whole reply", arguments: [true, false])
+        @Test(
+            "a client that sends after the actor's end still gets the whole reply",
+            .proves("connection-3"),
+            arguments: [true, false]
+        )
         func lateByte(finishes: Bool) async throws {
             let system = ActorSystem("download")
             let actors = Inbox<ActorRef<Never>>()

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import SocketTestSupport
 import Testing
@@ -100,7 +101,7 @@ extension Loopback {
             await system.shutdown()
         }
 
-        @Test("inputEnded learns of output that is lost after finish")
+        @Test("inputEnded learns of output that is lost after finish", .proves("connection-2"))
         func lossAfterFinish() async throws {
             let exits = system.collectExits()
             let ends = Inbox<(failure: SocketError?, actor: ActorRef<Code>)>()
@@ -124,7 +125,12 @@ extension Loopback {
 
         enum Situation: CaseIterable { case paused, sending, finishing }
 
-        @Test("a client's reset is a normal end with a known loss", arguments: Watcher.allCases, Situation.allCases)
+        @Test(
+            "a client's reset is a normal end with a known loss",
+            .proves("connection-2"),
+            arguments: Watcher.allCases,
+            Situation.allCases
+        )
         func reset(watcher: Watcher, situation: Situation) async throws {
             let unsent = Inbox<Int>()
             let hooks = Hooks(stopping: { connection, _ in unsent.add(connection.unsentBytes) })
@@ -144,7 +150,7 @@ extension Loopback {
             await system.shutdown()
         }
 
-        @Test("output for a closed port fails the actor", arguments: [true, false])
+        @Test("output for a closed port fails the actor", .proves("connection-2"), arguments: [true, false])
         func closedPort(finishes: Bool) async throws {
             let exits = system.collectExits()
             try system.connect(to: try freeAddress()) { connection in
@@ -170,7 +176,7 @@ extension Loopback {
             await system.shutdown()
         }
 
-        @Test("the descriptor of an abandoned handler closes")
+        @Test("the descriptor of an abandoned handler closes", .proves("connection-4"))
         func abandoned() async throws {
             let (client, actor) = try await HookServer(system: system).connect()
             let closes = Inbox<AsyncStream<Never>?>()
@@ -191,7 +197,7 @@ extension Loopback {
         }
 
         #if os(Linux)
-            @Test("the connection of a handler that traps closes")
+            @Test("the connection of a handler that traps closes", .proves("connection-4"))
             func trapped() async {
                 await #expect(processExitsWith: .success) {
                     let system = ActorSystem("traps", trapIsolation: .upTo(1), failureOutput: .none)

@@ -155,7 +155,7 @@ extension Loopback {
             return all
         }
 
-        @Test("bytes arrive in the order sent, in both directions")
+        @Test("bytes arrive in the order sent, in both directions", .proves("connection-1"))
         func order() async throws {
             let address = try listen { Documentation.Echo(connection: $0) }
             let events = Inbox<Probe.Event>()
@@ -265,7 +265,7 @@ extension Loopback {
             await system.shutdown()
         }
 
-        @Test("finish sends what waits, then ends the actor")
+        @Test("finish sends what waits, then ends the actor", .proves("connection-3"))
         func finish() async throws {
             let size = 10 << 20
             let address = try listen { connection in
@@ -305,7 +305,7 @@ extension Loopback {
             await system.shutdown()
         }
 
-        @Test("the connection closes when its actor fails")
+        @Test("the connection closes when its actor fails", .proves("connection-4"))
         func failure() async throws {
             struct Fragile: ConnectionBehavior {
                 typealias Message = Never

@@ -168,7 +168,10 @@ private func play(seed: UInt64, _ events: any SocketEvents, _ system: ActorSyste
 extension Loopback {
     @Suite("Generated connections") struct GeneratedConnectionTests {
         /// The watcher `dispatch` is that of macOS. A seed fixes the actions, but not the kernel's timing.
-        @Test("bytes arrive or their loss is known, all actors end, and no descriptor leaks")
+        @Test(
+            "bytes arrive or their loss is known, all actors end, and no descriptor leaks",
+            .proves("connection-1", "connection-2", "connection-4")
+        )
         func generatedActions() async {
             await #expect(processExitsWith: .success) {
                 let system = ActorSystem("generated", workers: 2, failureOutput: .none)

@@ -2,6 +2,13 @@
 ///
 /// Otherwise an actor that answers later would get the whole backlog before its first answer could pause the input.
 /// Input need not cause any output, and no event tells that from a late answer. So a wait has a deadline.
+///
+/// The pace applies once a listener's actor has sent from outside `bytesReceived`. The actor then gets input only while
+/// its unanswered input is smaller than a *window*. Each byte of output answers one byte of input. At a deadline, the
+/// window grows to four times the unanswered input. With the default output limit, an actor that sends nothing more
+/// waits at 512 KiB, 2 MiB and 8 MiB: at most three times for 32 MiB of input, and five times for 512 MiB.
+///
+/// When late answers have caught up, the window shrinks again, but keeps up to twice the size of the largest answer.
 struct InputPace: Sendable {
     private static let waitNanoseconds: UInt64 = 100_000_000
 

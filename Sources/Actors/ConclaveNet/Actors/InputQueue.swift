@@ -4,6 +4,13 @@
 /// again, and then both would wait. So the connection continues to read into this queue, up to `readAheadBytes`. Beyond
 /// that, the actor gets input in short chunks for as long as its unsent answers hardly grow. The same happens
 /// earlier if the listener's `ReadAheadBudget` has no room.
+///
+/// The pause begins above `highWaterBytes` of unsent answers, and ends at a quarter of that.
+///
+/// The queue is at most as large as the output limit. If a listener's actor has sent only answers to input since its
+/// output was last empty, the queue is no larger than those answers: after 3 MiB of answers, it reads 3 MiB ahead.
+/// Output counts as such an answer if `bytesReceived` sends it, or if the last call of that hook has left a
+/// `context.ask` or `context.run` open.
 struct InputQueue: Sendable {
     private enum State: Equatable {
         case flowing
