@@ -1,7 +1,8 @@
 /// Decides whether a thread spins before it sleeps. A pure value.
 ///
 /// A spin pays only if the awaited thread has a processor and answers soon. Each spin that fails doubles the number of
-/// waits without one, so a thread that waits long, or shares its processor, hardly ever spins.
+/// waits without one, so a thread that waits long, or shares its processor, hardly ever spins. Each success
+/// halves that number.
 struct SpinBackoff {
     static var mostSkips: UInt16 { 255 }
 

@@ -1,4 +1,8 @@
 // A task waits for a quick reply on its thread, because that costs less than to suspend and resume it.
+//
+// It spins only while a worker is awake. After the spin, the task is suspended, and only then does the timer of its
+// timeout start. Handlers and other tasks on a worker do not spin. Nor does an ask to a bounded mailbox or a
+// `KeyedActors`, or in a system with an instrument.
 
 internal import ConclavePlatform
 internal import Synchronization

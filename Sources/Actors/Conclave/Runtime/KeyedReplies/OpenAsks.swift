@@ -3,6 +3,7 @@ internal import Synchronization
 /// The asks of one system whose tokens may be anywhere. They are followed from the start of its first `KeyedActors`.
 ///
 /// An ask that involves no key only joins the line of its thread. It allocates nothing and writes no shared counter.
+/// It leaves that line when it is freed or reused, so the actor that replies does not touch the asker's line.
 struct OpenAsks: ~Copyable, @unchecked Sendable {
     // SAFETY: atomic or locked.
 

@@ -4,6 +4,11 @@ public import Synchronization
 /// Adjacent nodes for a mailbox with a backlog. Scattered nodes would cost its actor a cache miss for each message.
 ///
 /// While the last node of a mailbox lies in a block, a sender claims the node behind it. Any other node ends the block.
+/// `tailBit` marks that state. The claim is a compare-and-exchange, and if it fails, the sender takes a single node. If
+/// the block is full, the sender takes a new one. The worker frees a block when it has read past its last used node.
+///
+/// Only the fast path of `ActorRef.send` uses blocks. Asks, signals, bounded mailboxes and messages with an envelope do
+/// not. Nor do messages with a *mark*, the number that an instrument attaches.
 @usableFromInline
 enum NodeBlock {
     /// The size and alignment of a block.
@@ -39,7 +44,8 @@ enum NodeBlock {
 }
 
 extension ActorCell {
-    /// Blocks begin after 16 single nodes, so one that ends early at most doubles the mailbox's memory.
+    /// Blocks begin after 16 single nodes without an idle moment of the actor. So a block that ends early at most
+    /// doubles the mailbox's memory.
     @inlinable var hasBacklog: Bool { backlog.load(ordering: .relaxed) >= 16 }
 }
 

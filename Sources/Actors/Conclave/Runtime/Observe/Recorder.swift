@@ -1,6 +1,10 @@
 internal import Synchronization
 
 /// Keeps a system's recent failures and activity for its inspector. It has no timer, and is off without an inspector.
+///
+/// It records failures by the actor's path, and sums up durable turns and failures in the steps of `ActivityHistory`.
+/// A timer would wake an idle system, so the next writer or reader adds the steps that have passed. The owner of
+/// durable actors adds its turns once for each batch.
 package final class Recorder: Sendable {
     private static var errorLimitScalars: Int { 500 }
 

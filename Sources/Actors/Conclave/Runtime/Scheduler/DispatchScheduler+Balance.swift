@@ -9,6 +9,9 @@ extension DispatchScheduler {
 
     /// Evens out this worker's run queue and the longest one. Called by the worker's own thread between two batches.
     ///
+    /// The worker takes half of the difference: with 10 actors against 50, it takes 20. It calls this after a batch
+    /// that leaves messages, and once in `sharedQueueInterval` batches.
+    ///
     /// - Parameter due: nothing happens before this time, which the call advances.
     @inline(never)
     func balance(_ worker: WorkerPointer, due: inout UInt64) {

@@ -149,7 +149,7 @@ package struct ThreadShares {
         return .overflow
     }
 
-    /// Uses the pool that has more threads beyond its limit.
+    /// Takes an ordinary thread even at our limit. On Linux, that pool has 127 spare threads, and the other only 31.
     mutating func takeBeyondLimit() -> Pool {
         ordinary += 1
         return .ordinary

@@ -1,5 +1,16 @@
 // Runs a tree of actors depth first, so that few of its actors are alive at a time.
 //
+// What a batch wakes after a spawn goes to the worker's spawn stack, while the run queue waits. So after the time of
+// one batch, the worker moves the whole stack to its run queue. It reads the clock before it takes from the stack, so
+// slow children cannot extend that time. The stack moves earlier if:
+//
+// - a batch leaves messages in its mailbox, or wakes an actor that has called `runAfterReadyActors`
+// - a spawning batch queues more than `fanOutLimit` items, or the stack is full
+// - the worker's next slot has been used `nextSlotLimit` times in a row
+//
+// A worker that blocks or hangs passes its stack to the shared queue, with its other work. Idle workers scan the stack
+// and the run queue, so both lie on other cache lines than the fields that each batch writes.
+//
 // Only the worker's own thread calls these methods, so their accesses are relaxed.
 
 internal import ConclavePlatform
