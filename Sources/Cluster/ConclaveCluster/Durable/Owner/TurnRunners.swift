@@ -164,6 +164,8 @@ struct TurnRunners {
     }
 
     /// Logs the turns that hang, the oldest first.
+    ///
+    /// In 30 s it names at most 100 keys, each once.
     mutating func tick() {
         own.retireUnused()
         guarded.retireUnused()

@@ -4,6 +4,9 @@ import ConclaveClusterState
 ///
 /// While all keys together have too much in flight, a window is only an equal part of that limit. A key can always
 /// have one call in flight, so it never waits for another key.
+///
+/// A call is in flight once it may leave for the key's owner, and weighs its size plus 4 KiB. By default, a window is 2
+/// MiB or about 500 calls. The limit for all keys is 40 MiB or about 10,000 calls.
 struct KeyQueues {
     private struct Queue {
         var waiting: ArraySlice<PendingCall> = []
