@@ -1,4 +1,6 @@
 /// Jobs that wait. The starter with the fewest running attempts comes first, and equals take turns. A pure value.
+///
+/// For example, if starter A has 15 running attempts and starter B has none, B comes first, even if A's jobs are older.
 struct FairQueue: Sendable {
     /// A starter's place in the rotation. The lowest comes first.
     struct RotationPosition: Comparable, Sendable {

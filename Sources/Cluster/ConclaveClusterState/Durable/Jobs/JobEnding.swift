@@ -68,6 +68,8 @@ package struct JobHistory: RareFields {
     package var hungOn: [UInt64] = []
 
     /// A suspect that runs this long has outlived its crashes, and is cleared.
+    ///
+    /// It is twice the longest lost attempt, and at least a minute: 90 s after crashes at 10 s and 45 s into the work.
     package var probation: Microseconds { max(JobLimit.shortestProbation, 2 * longestLostRun) }
 
     /// - Parameter failures: the job's count before this ending.
