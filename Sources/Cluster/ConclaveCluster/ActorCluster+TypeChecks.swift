@@ -5,6 +5,8 @@ import ConclaveRaft
 
 extension ActorCluster {
     /// In the background, a check pauses this many times as long as it has worked, and 1 to 5 s.
+    ///
+    /// It pauses after each batch of about 4,096 keys.
     private static let pauseFactor = 19
 
     /// Throws if this build would refuse or lose stored data. Call it before ``host(_:)``.

@@ -3,6 +3,8 @@ import ConclaveClusterState
 import ConclaveCoding
 
 /// Converts older states, and stores them as an import with a `Repair.Guard`, which fails if one of them has changed.
+///
+/// Each commit has at most 4,096 states and about 4 MiB.
 struct MigrationBatches: Sendable {
     typealias Outcome = Result<Converted, ClusterError>
 
