@@ -1,6 +1,8 @@
 /// What stored values take in memory, in bytes, with the headers and the free space of their collections.
 ///
 /// The costs follow from the contents alone, so all replicas count the same. No command's result depends on them.
+///
+/// Collections shrink when they are two thirds empty, which bounds their free space.
 @usableFromInline
 package enum MemoryCost {
     /// An object or an array's buffer has a header, and `malloc` adds 8 bytes and rounds up to 16.

@@ -8,6 +8,8 @@ import ConclaveText
 #endif
 
 /// What an import has found in its lines so far. The table keeps it between two parts, so any server can take the next.
+///
+/// A dry run, or the repetition of a finished import, stores only this and no states, under a separate request id.
 struct ImportProgress: Codable, Sendable {
     /// Nothing is known about the lines before this one. It is above 1 only beside servers of release 0.4.0.
     var firstLine = 1

@@ -3,6 +3,9 @@ import ConclaveClusterState
 import Synchronization
 
 /// The sizes of this server's replica. The applier reports their changes, and any thread may read them.
+///
+/// The membership actor logs the warnings about limits from here, once a majority has confirmed that the replica is
+/// current.
 final class SizeGauges: Sendable {
     private let ledger = Mutex(SizeLedger())
     /// Relaxed: `revision` orders them.

@@ -6,6 +6,9 @@ import ConclaveClusterState
 /// The actor falls asleep only at a tick. Any message, any change of the replica and its next deadline wake it. In a
 /// cluster, a lease can also end and a clock can step. The membership actor never sleeps there, and looks for both at
 /// its own ticks: see `wakeSleepers`.
+///
+/// A tick comes every 100 ms. On a server that runs alone, all ticks pause. In a cluster, those of the durable owner,
+/// the durable router and the job runners pause. They resume when a stored deadline is at most two ticks away.
 struct Ticker<Message: Sendable> {
     private let local: LocalServer
     private let localStatus: LocalStatus

@@ -2,6 +2,9 @@
 ///
 /// The time of a key's last turn is in its `StoredState`. Nothing is recorded while servers of release 0.3.0 are
 /// members, and no command's result depends on any of it.
+///
+/// A failed turn commits the text of its error, so a failed call to a key with state costs a write. Each shard keeps
+/// the last error of at most 64 keys.
 package struct KeyHistory: Sendable {
     package struct Failure: Sendable {
         let key: ClusterName

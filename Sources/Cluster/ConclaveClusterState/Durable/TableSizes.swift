@@ -1,4 +1,8 @@
 /// What the table knows of its largest contents. A pure value. It is not stored, and no command depends on it.
+///
+/// The status names the largest key of each kind, and should not read all states for that. So each shard has its
+/// `LargestStates`. A shard is read again only if all of those have shrunk or gone, and it may still hold the kind's
+/// largest key.
 package struct TableSizes: Sendable {
     /// What has changed since the machine last took it.
     package struct Changes: Sendable {

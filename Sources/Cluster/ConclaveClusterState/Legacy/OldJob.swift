@@ -2,6 +2,10 @@ import ConclaveCoding
 import RaftCore
 
 /// Jobs as release 0.3.0 stores them: each is a durable actor. See "Jobs of release 0.3.0" in Internals/Formats.md.
+///
+/// While a member runs that release, the start or cancellation of a job becomes a send to such an actor, which only the
+/// old servers run. After the upgrade, the first `upkeep` command takes the shards of those actors away from their
+/// owners. That command and the next ones convert the actors into records, about 2,000 at a time.
 package enum OldJob {
     private struct Order: Decodable {
         let starterKind: String

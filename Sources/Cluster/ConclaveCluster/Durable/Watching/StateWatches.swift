@@ -7,6 +7,8 @@ import ConclaveFaultSites
 /// The owner of an actor knows nothing of them, so a move cannot lose one. The applier gives a reader its first state,
 /// and records later ones. One task at a time passes these on, because a key may have 100,000 readers, and all commits
 /// wait for the applier. So each reader gets its states in the order of the log.
+///
+/// After loading a snapshot, the applier records the states of all watched actors.
 final class StateWatches: Sendable {
     typealias Stream = AsyncThrowingStream<WatchedState, any Error>
     typealias Number = UInt64

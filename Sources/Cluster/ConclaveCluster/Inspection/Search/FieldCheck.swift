@@ -4,6 +4,8 @@ import ConclaveText
 /// Finds out whether the fields and cases of a search exist, so that a misspelled one is an error and not a result.
 ///
 /// This server's type confirms what it knows. Anything else may be of another build, so a state must have it.
+///
+/// The record of a version's fields can also confirm a field.
 struct FieldCheck {
     private struct Field {
         var field: StateField

@@ -5,6 +5,10 @@ import ConclaveCollections
 ///
 /// A reader finishes its round before it looks at the table again. So it reaches a current page, however fast the kind
 /// changes.
+///
+/// A round usually comes from `Feed.recent`. If the reader has no position, or one that is older than that list, it
+/// takes references to the kind's shards. It scans and sorts them in its own task, so the table needs no sorted list of
+/// all keys.
 struct ChangeRound: Sendable {
     /// What a reader takes from the table while the applier waits.
     enum Source: Sendable {

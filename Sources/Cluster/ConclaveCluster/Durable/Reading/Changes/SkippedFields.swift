@@ -5,6 +5,10 @@ import ConclaveCoding
 ///
 /// A type does not show the fields of its elements, or the cases of its enums. So a reader finds a change of those by
 /// decoding the same states again, and comparing the summaries.
+///
+/// An unreadable state counts by the field and the value that the type refuses, such as the case `refunded` in
+/// `lines.step`. All values of a wrong kind, such as strings in place of an integer, count as one. Release 0.7.0 hashed
+/// the error's text, so the reader also computes that digest, and continues if either matches.
 struct SkippedFields: Sendable {
     struct Summary: Equatable, Sendable {
         /// The type has read all earlier states completely.

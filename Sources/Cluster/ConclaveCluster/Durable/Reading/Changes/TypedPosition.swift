@@ -4,6 +4,14 @@ import ConclaveClusterState
 ///
 /// Readers store it as a `ChangePosition` whose cursor has the further fields in place of a key. That cursor is at or
 /// just before the true one, so release 0.6.0 continues from it too. See Internals/Formats.md.
+///
+/// An old build may have skipped a field or a state that a new build can read. The new build needs those states again,
+/// although they have not changed. So the position has two digests, which a reader compares when it starts:
+///
+/// - That of the type: the `version`, and the fields in the value of `init()`. If it differs, all states are repeated.
+/// - That of `SkippedFields`. If it differs, the states from the first skipped one on are repeated.
+///
+/// Repeating old states needs no old records of deletions.
 struct TypedPosition: Equatable, Sendable {
     /// No UTF-8 has the byte FF, so this sorts after all keys. The second byte is the version.
     private static let afterKeys: [UInt8] = [0xFF, 1]

@@ -12,6 +12,8 @@ protocol Combinations {
 ///
 /// A field without a value has nil, and an empty list counts as one element without values. A field that is named
 /// twice goes through its lists twice.
+///
+/// Indexes, sums and filters all use it, so they agree on which values belong together.
 struct ElementWalk<Result: Combinations> {
     /// How far the walk has followed one field.
     private struct Place {

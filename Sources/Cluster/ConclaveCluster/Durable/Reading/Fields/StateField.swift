@@ -3,6 +3,9 @@ import ConclaveCoding
 import ConclaveText
 
 /// A path, and what this server's type holds there. Reading a state with it runs no code of the program.
+///
+/// It learns the stored form of the field by watching the type encode the value of `init()`. If the field has no value
+/// there, it uses the first state that has one. It never passes invented values to the program's code.
 struct StateField: Sendable {
     /// When a state of this build may lack a step of the path.
     enum Absence {

@@ -2,6 +2,9 @@ import ConclaveClusterState
 
 /// What an index keeps while its builder sorts the entries of the stored states outside the lock. A pure value.
 ///
+/// The index collects all other insertions and removals here. It then takes the sorted set as its entries, and applies
+/// the collected changes a few at a time.
+///
 /// Invariant: the index's entries are the builder's, without `removed`, and with `added`.
 struct IndexLoad: Sendable {
     /// The shard whose pending states the builder is reading.

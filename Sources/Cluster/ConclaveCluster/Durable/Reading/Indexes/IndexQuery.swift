@@ -18,6 +18,8 @@ struct IndexQuery: Sendable {
     }
 
     /// A query decodes this many pending states itself. Otherwise steady writes of another build could starve it.
+    ///
+    /// If there are more, it waits for the builder.
     static let pendingLimit = 256
     /// While this many isolated calls run or have trapped, a query leaves the decoding to the builder.
     private static let decoderLimit = 4
