@@ -12,6 +12,9 @@ internal import RaftCore
 /// Equal encodings prove equal states. Different ones prove nothing, because sets and dictionaries encode in any order,
 /// and a custom encoder may hide that they are sets. So the checker decodes both, and compares the values. Decoding
 /// also resets all properties that are not encoded.
+///
+/// States are compared after each of the first 1,024 log entries, and then less and less often. States that encode to
+/// more than 2 kB are also compared less often.
 struct CodableStateChecker {
     private struct Sample {
         let server: NodeID

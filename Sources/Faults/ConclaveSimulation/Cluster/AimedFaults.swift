@@ -6,6 +6,8 @@ internal import RaftCore
 internal import Synchronization
 
 /// Aims faults at the commands of a `SimulatedCluster`, while its random faults last. Those rarely hit these moments.
+///
+/// Each kind happens in about two of three seeds.
 final class AimedFaults<Machine: StateMachine>: Sendable {
     private enum Kind: String, CaseIterable {
         case repeatedCommand = "repeated-command"
