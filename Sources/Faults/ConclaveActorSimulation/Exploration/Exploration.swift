@@ -3,6 +3,9 @@ internal import Dispatch
 import ConclaveText
 
 /// Runs one body under many strategies, and reduces a failure to the decisions that it needs.
+///
+/// A replay that looks for a run with fewer decisions ends as soon as it has too many. In a cluster, it also ends when
+/// it has taken twice the steps of the best failing run, and at least 3,000 more than that run.
 struct Exploration {
     private struct Outcome {
         var failure: (any Error)?

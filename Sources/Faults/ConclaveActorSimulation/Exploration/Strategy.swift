@@ -1,4 +1,13 @@
 /// How one run of an exploration departs from the usual order. A seed determines all of it.
+///
+/// - The order is random, or the usual one with 1 to 6 departures, or follows random priorities that change at 0 to 5
+///   steps.
+/// - A batch has 1, 2, 4 or 64 messages, and a run at most 32 interruptions.
+/// - Time may jump to the next timer although actors are ready to run. One jump is at most 1 ms, 100 ms or 1 s, and in
+///   a cluster under 1 ms. All jumps of a run add up to at most 1 s.
+///
+/// A cluster's own actors would take most of those choices. So in three of four seeds, only the user's actors and tasks
+/// in a cluster are reordered and interrupted.
 struct Strategy {
     enum Order {
         /// Any ready participant, with equal probability.

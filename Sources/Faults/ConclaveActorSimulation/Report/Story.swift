@@ -1,6 +1,10 @@
 import ConclaveText
 
 /// What the user's actors did before a failure, and the faults.
+///
+/// Of equal lines that timers cause, the story keeps the first and the last two. If the story is too long, the report
+/// leaves out unrelated actors and keys, and folds similar lines. If it is still too long, the report keeps the last
+/// faults, the lines around the faults of `injectFaults`, and the end.
 struct Story: Sendable {
     struct Line: Equatable {
         enum Kind: Hashable {

@@ -1,6 +1,16 @@
 internal import Conclave
 
 /// Decides how far a skip may jump without disturbing the servers. A pure value; times are nanoseconds of the world.
+///
+/// A *tick* is the period of a server's own timer, 100 ms by default in an actor cluster. Time passes normally:
+///
+/// - for two ticks after a log has changed
+/// - from 1.25 ticks before a durable timer, a retry or an upkeep is due
+/// - while an attempt runs, because its time limit follows the steady clock
+/// - for 100 ticks after a fault, and before an ask times out, because the servers notice a fault, and retry, by their
+///   own timers
+/// - while a server lacks a leader, a connection or an overdue turn. That may last for good, so it counts for at most
+///   100 ticks after the last change
 struct SkipGuard {
     /// How long the servers get to notice a fault, or to settle: five leases of an actor cluster.
     let settleTimeout: UInt64

@@ -6,6 +6,9 @@ internal import Synchronization
 ///
 /// Conditions read the same keys after each step, and few steps change a replica. This object keeps no table, because
 /// the next command would then have to copy it.
+///
+/// After a replica has started, changed or ended, the next call reads the key's bytes again, and decodes them only if
+/// they differ. Callers share a decoded value only if its type is `Sendable` and it has no instance of a class.
 final class CommittedStates: @unchecked Sendable {
     // SAFETY: the variables of this class and of its entries are only accessed under `lock`.
 

@@ -3,6 +3,14 @@ internal import ConclaveBytes
 internal import ConclaveCluster
 
 /// Decides which surprises a seed wants, and how long their delays are. A pure value.
+///
+/// Each seed gives each kind a probability from 0 to 1/2 of happening when it is offered. The exception is
+/// `timed-out-attempt`, in the seeds that have it: if a job has at most five attempts and has failed before, the
+/// probability is 4/5, so that some jobs fail for good.
+///
+/// An *ending* is a surprise that ends an attempt in the middle of its work, such as `lost-attempt`. An attempt offers
+/// its endings when its work begins, after each checkpoint, and at gaps that begin at 2 to 4 ms and then double. Each
+/// seed causes at most one kind of ending, and 11 seeds in a row have all kinds.
 struct SurprisePlan {
     struct Candidate {
         /// With `offer`, the same in each run that offers this kind of surprise to this subject for the Nth time. So a
