@@ -6,6 +6,9 @@ internal import Synchronization
 extension RaftNodeOptions {
     /// Lets the seed choose settings with which a short run takes and sends snapshots. Five seeds in a row cover all.
     ///
+    /// Three of five seeds have an interval that grows with the state. Three of five keep no entries before a snapshot,
+    /// so a follower that lags needs the snapshot.
+    ///
     /// - Parameters:
     ///   - entries: the interval of the seeds that have a fixed one.
     ///   - least: the first interval of the other seeds. It grows with the state, as in production.
@@ -21,7 +24,7 @@ extension RaftNodeOptions {
     }
 }
 
-/// A real node applies further commands before and while it writes a snapshot.
+/// A real node applies further commands before and while it writes a snapshot. So up to 0.3 s pass before a write.
 final class SnapshotDelays: Sendable {
     private let random: Mutex<SimulationRandom>
 

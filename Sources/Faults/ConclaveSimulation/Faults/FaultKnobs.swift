@@ -37,6 +37,14 @@ package enum FaultKind: CaseIterable, Sendable {
     var mends: Bool { self == .heal || self == .restart || self == .freeDisk }
 }
 
+/// The mixture of faults that a seed draws, and the ranges of their values.
+///
+/// In the workloads `store` and `register`, a seed also draws these:
+///
+/// - `network`: a delay of up to 1 to 60 ms. Of 1,000 frames, up to 150 are lost, 100 duplicated, 200 reordered and 60
+///   stragglers. A quarter of the seeds also have phases with a delay of 100 ms.
+/// - `busy-workers`: 10 to 3,000 ms, in a quarter of the seeds.
+/// - `wrong-clock`: 0, ±1, ±60 or ±86,400 s, in half of the seeds.
 package struct FaultKnobs: Hashable, Sendable {
     /// Time between two faults; 100 ms to 2.5 s by default.
     package var interval: ClosedRange<Duration> = .milliseconds(100) ... .milliseconds(2_500)

@@ -3,6 +3,9 @@ internal import ConclaveActorSimulation
 internal import RaftCore
 
 /// The slow disks and distant links of the profile `slow`. They last for the whole run, and no repair ends them.
+///
+/// Distant links have a round trip of 200 ms. Equal disks take 0.2, 0.4, 0.7 or 1 s for a sync, and different ones 0 to
+/// 1 s.
 struct LastingSlowness: Sendable {
     /// The longest sync that the default options allow.
     private static let longestSync = Duration.seconds(1)

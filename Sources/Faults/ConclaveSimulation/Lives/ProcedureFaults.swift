@@ -5,6 +5,9 @@ internal import RaftCore
 internal import Synchronization
 
 /// The faults of a `ClusterLife`. Each waits until a server has received some frames, so it hits within a procedure.
+///
+/// That is the server that the procedure concerns, and it receives 1 to 60 frames. The fault then cuts off, slows,
+/// pauses or crashes that server or the leader, for 0.3 to 2.5 s.
 struct ProcedureFaults {
     struct Aim {
         let receiver: NodeID
