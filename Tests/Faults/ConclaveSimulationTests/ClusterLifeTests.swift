@@ -15,7 +15,7 @@ import Testing
         return options
     }
 
-    @Test("a cluster is healthy after each procedure", arguments: Procedure.allCases)
+    @Test("a cluster is healthy after each procedure", .proves("raft-1"), arguments: Procedure.allCases)
     func procedure(_ procedure: Procedure) throws {
         let preparations: [Procedure: Procedure] = [
             .rejoin: .stayAway, .removeAbsent: .addAbsent, .startOldMachine: .shrink,
@@ -38,7 +38,11 @@ import Testing
     }
 
     // In release 0.7.0, the replacement of seed 44 elected itself. That of seed 14 never joined at its new address.
-    @Test("a replacement under the same id joins, and does not lead alone", arguments: [(UInt64(44), 5), (14, 14)])
+    @Test(
+        "a replacement under the same id joins, and does not lead alone",
+        .proves("store-1"),
+        arguments: [(UInt64(44), 5), (14, 14)]
+    )
     func replacement(seed: UInt64, seconds: Int) throws {
         _ = try RaftSimulation.run(seed: seed, options(.store, seconds: seconds))
     }

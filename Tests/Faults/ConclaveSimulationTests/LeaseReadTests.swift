@@ -218,7 +218,7 @@ import Testing
         return options
     }
 
-    @Test("P24: lease reads are linearizable under faults, transfers and bounded drift")
+    @Test("P24: lease reads are linearizable under faults, transfers and bounded drift", .proves("raft-4", "store-2"))
     func linearizable() throws {
         for seed in 0..<testSize(quick: 3, full: 6) as Range<UInt64> {
             let clocks =

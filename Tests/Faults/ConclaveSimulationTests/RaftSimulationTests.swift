@@ -7,6 +7,7 @@ import Testing
 @Suite(.admitted(.computing)) struct RaftSimulationTests {
     @Test(
         "a cluster is correct under faults and makes progress after them",
+        .proves("raft-1", "raft-2", "raft-3", "raft-4"),
         arguments: [(3, FaultProfile.calm), (3, .net), (3, .disk), (3, .all), (5, .all)]
     )
     func clusterHolds(nodes: Int, profile: FaultProfile) throws {

@@ -141,7 +141,7 @@ private final class Store {
         #expect(store.entryCount == before + 5)
     }
 
-    @Test("a client's reads and writes keep their order among those of others")
+    @Test("a client's reads and writes keep their order among those of others", .proves("store-2"))
     func order() throws {
         let store = try Store(clients: 4)
         let pipelines = (1...4).map { ["GET k\($0)", "SET k\($0) \($0)", "GET k\($0)", "DEL k\($0)", "GET k\($0)"] }

@@ -17,7 +17,11 @@ import Testing
         return options
     }
 
-    @Test("the store agrees with its models, and a seed repeats its steps", arguments: [FaultProfile.calm, .all])
+    @Test(
+        "the store agrees with its models, and a seed repeats its steps",
+        .proves("store-1", "store-2", "store-3", "store-4", "store-5"),
+        arguments: [FaultProfile.calm, .all]
+    )
     func holds(profile: FaultProfile) throws {
         var options = options(profile, seconds: profile == .calm ? 2 : 5)
         options.isRepeated = true

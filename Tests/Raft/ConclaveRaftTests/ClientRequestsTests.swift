@@ -80,7 +80,7 @@ import Testing
         #expect(third.giveUp(0) == [.fail(0, .unknown)], "an attempt is in progress, so the outcome is unknown")
     }
 
-    @Test("after a session has ended, only commands that were not applied get a new label")
+    @Test("after a session has ended, only commands that were not applied get a new label", .proves("raft-3"))
     func sessionOver() {
         var (client, _) = Self.client(2)
         _ = client.failed(Self.attempt(1), .timeout)

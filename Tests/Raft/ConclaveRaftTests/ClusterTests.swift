@@ -8,7 +8,7 @@ import Testing
 
 @Suite("Three servers", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct ClusterTests {
-    @Test("a command from any server is applied once, and all servers can read it at once")
+    @Test("a command from any server is applied once, and all servers can read it at once", .proves("raft-4"))
     func proposeAndRead() async throws {
         let cluster = try TestCluster(3)
         _ = await cluster.leader()
@@ -21,7 +21,7 @@ struct ClusterTests {
         await cluster.shutdown()
     }
 
-    @Test("P20: an isolated leader never reports success, and does not apply new commands")
+    @Test("P20: an isolated leader never reports success, and does not apply new commands", .proves("raft-3", "raft-4"))
     func isolatedLeader() async throws {
         let cluster = try TestCluster(3, requestTimeout: .seconds(2))
         let old = await cluster.leader()
@@ -93,7 +93,7 @@ struct ClusterTests {
         await cluster.shutdown()
     }
 
-    @Test("P8: all acknowledged commands survive a restart after a power failure")
+    @Test("P8: all acknowledged commands survive a restart after a power failure", .proves("raft-1"))
     func restart() async throws {
         let cluster = try TestCluster(3)
         let leader = await cluster.leader()

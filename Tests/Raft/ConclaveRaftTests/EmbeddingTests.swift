@@ -49,7 +49,10 @@ private final class Embedded {
 }
 
 @Suite(.admitted(.realTime), .timeLimit(.minutes(1))) struct EmbeddingTests {
-    @Test("commands of a client are applied exactly once while leaders fail and restart")
+    @Test(
+        "commands of a client are applied exactly once while leaders fail and restart",
+        .proves("raft-1", "raft-2", "raft-3")
+    )
     func exactlyOnce() async throws {
         let cluster = try Embedded()
         let system = ActorSystem.pauseless("client")
@@ -77,7 +80,7 @@ private final class Embedded {
         await system.shutdown()
     }
 
-    @Test("without a quorum, a command is not done if never proposed, else unknown")
+    @Test("without a quorum, a command is not done if never proposed, else unknown", .proves("raft-3"))
     func split() async throws {
         let cluster = try Embedded()
         let system = ActorSystem.pauseless("client")

@@ -36,7 +36,7 @@ struct OutcomeTests {
         await cluster.shutdown()
     }
 
-    @Test("P38: after a restart, reads wait until an entry of the new term is committed")
+    @Test("P38: after a restart, reads wait until an entry of the new term is committed", .proves("raft-4"))
     func readsWaitForOwnTerm() async throws {
         let cluster = try TestCluster(3, requestTimeout: .seconds(1))
         let leader = await cluster.leader()

@@ -62,7 +62,7 @@ import Testing
         expect(&table, Self.label(session, 4), .refused(.unknownSession))
     }
 
-    @Test("a response that is too large is not stored, and its command is not repeated")
+    @Test("a response that is too large is not stored, and its command is not repeated", .proves("raft-3", "store-5"))
     func largeAnswer() {
         var table = SessionTable(limits: SessionLimits(answerBytes: 2))
         let label = Self.label(table.register(at: LogIndex(1)), 1)

@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Sessions", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct SessionTests {
-    @Test("P37: a session's command that is sent to every server is applied once")
+    @Test("P37: a session's command that is sent to every server is applied once", .proves("raft-3", "store-5"))
     func everyServer() async throws {
         let cluster = try TestCluster(3)
         _ = await cluster.leader()
@@ -25,7 +25,7 @@ struct SessionTests {
         await cluster.shutdown()
     }
 
-    @Test("P37: counters of clients that retry are exact when leaders change")
+    @Test("P37: counters of clients that retry are exact when leaders change", .proves("raft-3", "store-5"))
     func exactOverLeaderChanges() async throws {
         let cluster = try TestCluster(3, electsOften: true, requestTimeout: .milliseconds(200))
         _ = await cluster.leader()

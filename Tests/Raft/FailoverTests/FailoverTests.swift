@@ -11,7 +11,7 @@ import Testing
 struct FailoverTests {
     private let unlimited = Duration.seconds(3600)
 
-    @Test("an acknowledged write outlives its leader, which rejoins and catches up")
+    @Test("an acknowledged write outlives its leader, which rejoins and catches up", .proves("raft-1", "raft-4"))
     func leaderIsLost() async throws {
         let cluster = try TestCluster<CountingMachine>(
             founders: 3,

@@ -92,6 +92,7 @@ struct StoreCommandTests {
 
     @Test(
         "EXEC applies nothing after a change of a watched key",
+        .proves("store-4"),
         arguments: [
             "SET a 1", "DEL a", "+11", "PERSIST a", "FLUSHALL", "RENAME a x", "SET b 1", "SET b 1; DEL b",
             "SET b 1 PX 1; +2", "SET a 1; WATCH a", "UNWATCH; WATCH b; SET b 1; FLUSHALL",
@@ -140,7 +141,7 @@ struct StoreCommandTests {
         }
     }
 
-    @Test("EXEC applies nothing after a WATCH that failed")
+    @Test("EXEC applies nothing after a WATCH that failed", .proves("store-4"))
     func lostWatch() throws {
         var client = LoneClient()
         _ = client.connection.transaction.watch(["a"], answer: .error("CLUSTERDOWN", "No raft leader"))

@@ -5,6 +5,10 @@ package import RaftCore
 /// Decides which events of one port's links an operator must see: each change once, even if a link keeps retrying.
 ///
 /// A pure value. `LinkLog` has the texts for a program, and `conclave node` has texts that name its flags.
+///
+/// An outage is logged once, and so is its end. A refused link is logged once, and again when the reason changes. A TLS
+/// failure is logged once a minute for each peer and direction, and a refused incoming connection once a minute for
+/// each sender and reason.
 package struct LinkLogPolicy: Sendable {
     package enum Entry: Sendable {
         case lost(NodeID, LinkFailure)

@@ -21,6 +21,8 @@ extension Error {
 }
 
 /// The failures since a server's last snapshot, and the pauses between its attempts. A pure value.
+///
+/// After the second failure in a row, the server pauses for 1 s, and twice as long each time, up to 60 s.
 struct SnapshotFailures {
     private(set) var last: SnapshotFailure?
     private var backoff = Backoff(minimum: .seconds(1), maximum: .seconds(60))
