@@ -16,6 +16,10 @@ extension HTTPService {
 }
 
 /// Serves one request.
+///
+/// On Linux, the kernel takes only `sendQueueBytes` of unsent output. When the request times out or the server stops,
+/// the kernel gets the rest of the response: up to 4 MiB, and `closedQueuesBytes` in six minutes for all clients of the
+/// port. If the rest does not fit at a timeout, the connection stays open while the client keeps reading.
 package struct HTTPConnection: ConnectionBehavior {
     package typealias Client = ActorRef<Message>
 

@@ -2,6 +2,17 @@
 ///
 /// A copy takes no memory at first. It then keeps each value that the state replaces, up to its own size. The state and
 /// these values have a share of the limit. Beyond the share, the resident memory decides.
+///
+/// The share is `MemoryLimit.stateAndCopiesBytes`. The free memory is 31/32 of the limit, less the resident memory and
+/// what the command allocates. Its last eighth of the limit is a reserve for the log. A command beyond the share:
+///
+/// - is applied if more than the reserve is free;
+/// - otherwise waits for `reserveWait`, after which commands may use the reserve until no copy is left. That keeps the
+///   reserve for the log if the disk is fast, and makes no request time out if it is slow;
+/// - waits until a copy is freed if no memory is free, or none is measured, as in a simulation.
+///
+/// With a limit of 1 GiB, the share is 680 MiB in the store and 768 MiB in an actor cluster. A command beyond it waits
+/// once from 864 MiB of resident memory on, and until a copy is freed from 992 MiB on.
 struct CopyBudget {
     enum Wait {
         /// Until a copy is freed, or until `reserveWaitEnded`.

@@ -3,7 +3,14 @@ import ConclaveRaftLog
 /// Decides when a server takes a snapshot only to give disk space back.
 ///
 /// A busy log is compacted because it grows. A quiet one would keep a snapshot of deleted data, and the large segments
-/// of an earlier load.
+/// of an earlier load. So a quiet log gets a snapshot in two cases:
+///
+/// - The last snapshot has at least `leastBytes`, and the state has shrunk by half and by `leastBytes`.
+/// - The log's files take `leastBytes` more than four segments that fit the state, and twice the size of a snapshot.
+///   Such a segment has twice the state's size, rounded up to a power of two. Only an actor cluster that runs alone
+///   has segments of several sizes.
+///
+/// If that snapshot fails, the server retries for about two minutes, and again after the next write.
 struct Reclamation {
     static let interval = Duration.seconds(1)
     /// Less space is not worth a snapshot.

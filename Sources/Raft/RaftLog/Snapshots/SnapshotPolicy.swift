@@ -1,7 +1,16 @@
 /// Decides when a snapshot is due: when the log's growth since the last one reaches the limit for bytes or for entries.
 ///
 /// A limit that is not set grows with the state, see `StateSize.intervalBytes`. With fixed limits, the cost of each
-/// change would be proportional to all data.
+/// change would be proportional to all data. Beyond the base limits, the log thus grows until one of these holds:
+///
+/// - Commands have replaced half of the state's size, or the state has grown by half.
+/// - The log's files have twice the size of a snapshot. A commit takes at least 4 KiB there.
+/// - The disk has less free space than two snapshots and two segments.
+/// - Without a memory limit, the state and the log take half of the memory of the machine or container.
+/// - With a memory limit, the log takes a sixteenth of it, or has one entry for each 2 KiB of it.
+///
+/// So the log of a large state usually stays below half of a snapshot's size, and below five sixths of that size while
+/// the state grows. Entries that arrive while a snapshot is written come on top.
 package struct SnapshotPolicy: Hashable, Sendable {
     /// A fixed limit. Nil grows from `leastLogBytes`.
     package var logBytes: Int?

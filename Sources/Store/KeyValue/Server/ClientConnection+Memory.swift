@@ -31,6 +31,7 @@ extension ClientConnection {
     }
 
     /// Otherwise megabytes of each waiting client's input would wait in the kernel, which charges them to the server.
+    /// A locked buffer neither grows nor shrinks, until the server has read all of its input. Needs Linux 5.15.
     private mutating func lockReceiveBuffer(_ isLocked: Bool, _ io: ConnectionIO) {
         isReceiveBufferLocked = isLocked
         // A kernel without this option must still serve the client. After a lost connection, a read reports the loss.

@@ -1,6 +1,9 @@
 import ConclaveNet
 
 /// Sets how much unsent output the kernel takes for one client. The part above `leastBytes` comes from the budget.
+///
+/// If the connection closes while the kernel has output for it, that output counts for six more minutes. Linux keeps it
+/// about that long for a client that does not read.
 struct SendQueue {
     /// How often a connection with a long queue calls `shrinkIfDrained`.
     static let checkInterval = Duration.seconds(1)
