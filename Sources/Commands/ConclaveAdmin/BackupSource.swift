@@ -5,6 +5,8 @@ import ConclaveProgram
 /// The connection to a server that sends a backup. A transfer may take any time, but silence has limits.
 ///
 /// A server is silent while it writes a snapshot. A ping on a second connection tells it from one that has vanished.
+/// A healthy server also pauses a download while it writes another snapshot. So the last server that is left to try may
+/// pause for `snapshotSeconds`, and the others only for `stallSeconds`.
 struct BackupSource: ~Copyable {
     /// The silence before each ping.
     private static let pingSeconds = 5

@@ -13,7 +13,8 @@ package struct RepairAdvice {
     /// Empty, or a new line that says what the commands assume.
     package let caveat: String
     /// Whether systemd or a container has started this process. Its command is then of no use in a shell: it would run
-    /// as another user, and leave files that the service cannot open.
+    /// as another user, and leave files that the service cannot open. A server under an init program such as `tini` is
+    /// not process 1, so it is not recognized.
     private let isService: Bool
 
     package init(_ command: ShellCommand = .current) {

@@ -3,6 +3,10 @@ package import RaftCore
 
 /// The way out for a server that cannot start from its data. It depends on the members of its cluster.
 ///
+/// The files that list the members may be the damaged ones. So the server reads what is left of its own files, and the
+/// directories of its cluster beside its own. If none of them shows the voters, it uses its options. If the files show
+/// only this server, but the options list three or more, it advises the replacement, which loses nothing.
+///
 /// A copy of the directory is never a remedy. A server that starts from one has forgotten votes and entries, and can
 /// help to elect a leader that lacks acknowledged writes.
 package enum Remedy: Hashable, Sendable {
