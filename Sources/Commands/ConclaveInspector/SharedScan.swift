@@ -16,6 +16,10 @@ extension Scan {
 extension DurableInspection: Scan {}
 
 /// Scans only when it is asked, and gives all viewers the same result.
+///
+/// There is one scan of the actors, and one of the inboxes and jobs. A scan of the actors asks 128 at a time, so that
+/// the program's own work does not wait behind it. It keeps about 90 bytes for each actor, and two scans exist while
+/// the newer one is made.
 struct SharedScan<Value: Scan>: Behavior {
     enum Message: Sendable {
         case get(Reply<Value>)
