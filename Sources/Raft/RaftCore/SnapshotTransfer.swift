@@ -1,8 +1,8 @@
 /// A leader's transfer of a snapshot to one peer (rule P42).
 ///
-/// The window has one chunk, plus one for each chunk that the peer has recently stored. So it doubles with each round
-/// trip on a fast link, and keeps few chunks waiting on a thin one. After a loss it starts again with the first chunk
-/// that the peer lacks.
+/// The window has one chunk, plus one for each chunk that the peer has stored within the last two election timeouts. So
+/// it doubles with each round trip on a fast link, and stays at two chunks on a thin one. After a loss, or an election
+/// timeout without progress, it starts again with the first chunk that the peer lacks.
 struct SnapshotTransfer: Sendable {
     let snapshot: SnapshotMetadata
     let startedAt: UInt64

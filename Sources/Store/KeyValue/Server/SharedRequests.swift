@@ -5,7 +5,17 @@ import ConclaveRaft
 ///
 /// A connection has only one group of commands in progress, so joining cannot reorder its commands. The cluster accepts
 /// or refuses a request as a whole. So a group that could make others fail or wait is not taken, and its connection
-/// submits it alone.
+/// submits it alone:
+///
+/// - Transactions and commands of sessions each need an entry of their own.
+/// - Deletions are not joined with writes that add data, because a leader without space still accepts deletions.
+/// - Writes that return or copy values are not joined, because an entry has one budget for replies and work.
+/// - More than `groupBytes` or `groupReads` of one connection could leave no space for the small requests of others.
+/// - Reads of all keys, such as `SCAN`, or of more than 64 keys would make the other connections wait.
+/// - While the server is short of memory or disk space, each request is checked against the space that is left.
+///
+/// A joined query stops after 1 MB of answers, and before a key whose expiry is overdue. Each connection that got no
+/// answer then sends its reads in a query of its own.
 struct SharedRequests {
     /// One connection's part of a request.
     struct Share: Sendable {
