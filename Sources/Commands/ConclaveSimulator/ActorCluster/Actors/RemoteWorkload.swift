@@ -3,6 +3,22 @@ import ConclaveSimulation
 import Synchronization
 
 /// Uses references, a group, names and singletons, and checks their contract.
+///
+/// The servers have their default options. They send, ask, monitor, link, pass replies on and wait for capacity in
+/// small mailboxes. They compete for three names, and offer two singletons. The checkers require:
+///
+/// - `at most once, in order`: No message arrives twice, or after a later one of its sender. An actor's end is seen
+///   after its last message.
+/// - `no gap`: What arrives through one connection is a prefix of what was sent. If the connection lasts, all of it
+///   arrives.
+/// - `everything ends`: Each monitor, link, ask and call of the cluster ends exactly once. The asks between actors have
+///   no timeout, so a lost reply is noticed.
+/// - `replies`: No ask gets the reply to another ask.
+/// - `one owner`: No named actor or singleton still runs when its successor starts, unless its server is paused. `find`
+///   returns a living owner.
+/// - `tokens rise`: Each new owner of a name or a singleton gets a higher fencing token.
+/// - `after the repair`: Each server reaches both singletons and all members of the group. A new name can be registered
+///   and found. Only living actors have names and addresses.
 struct RemoteWorkload: ActorWorkload {
     final class Program: Sendable {
         let cluster: ActorCluster

@@ -6,6 +6,58 @@ import Synchronization
 /// Runs `BankLoad`, `SessionLoad`, `ProfileLoad`, `TicketLoad`, `CartLoad`, `RelayLoad` and `JobLoad`.
 ///
 /// Limits are small and request ids expire soon, so that a light load reaches them.
+///
+/// Request ids are kept for 2 to 4 s. An inbox holds 4 to 16 messages, and a server has 20 to 80 in flight. Asks time
+/// out after 50 ms to 20 s. A caller with a request id then retries through another server.
+///
+/// The checkers require:
+///
+/// - `linearizability`: All replies of an account agree with one history. Each call, also a read, sees all that was
+///   seen before it began. The reply to a payment lists that payment as the last turn, also after a retry.
+/// - `exactly once`: No payment, timer or credit is in a history twice.
+/// - `late calls`: A payment never takes effect after a call that began more than 1 s after its timeout.
+/// - `request ids`: A retry has no second effect, also on a key that forgets its ids. A retry is not refused. A call
+///   that reuses an id with another case, or with other arguments for an account, never succeeds.
+/// - `sum`: Each balance follows from its history, and is not negative.
+/// - `turns`: A turn whose handler throws, or that is refused with `limit`, changes nothing.
+/// - `order`: The sends of one process to one key keep their order. A send that is committed before a timer is due is
+///   handled first. So is a send that is committed before an ask begins; this is checked unless an owner of the key
+///   fails meanwhile.
+/// - `timers`: No timer fires early, or after it was cancelled, replaced or deleted. Cancelling, replacing and deleting
+///   also remove a timer that is set aside.
+/// - `deletion`: The turn after a deletion finds the value of `init()`.
+/// - `inboxes`: No healthy message is set aside, unless at least three processes have ended.
+/// - `builds`: The old build keeps the new field, and runs no message with a field that it does not know. Nor does it
+///   run such a job. Neither build refuses a message that both know.
+/// - `queries`: Each read, page, count and sum equals a filter over the committed states of one moment within its call.
+///   A page continues at the end of the previous one. The old build has no index, and stores an indexed field with
+///   another type.
+/// - `changes`: After each current page, the reader's copy has the states of one moment since its start. Its position
+///   is refused only in the eighth of the seeds that keep no deletions.
+/// - `table`: The sizes and counts of each replica's table equal a recount. Every simulation of an actor cluster checks
+///   this.
+/// - `migrations`: No cart loses a turn or a field. None is skipped, and only the old build refuses one. A migration
+///   without old builds succeeds, and leaves no older state.
+/// - `jobs`: No work begins for a turn that is not committed. Each job has one outcome, which has a cause, and is then
+///   no longer stored.
+/// - `slots`: No server runs more jobs of a kind than its limit. An attempt that ignores its cancellation counts too,
+///   but the attempts of one job count once.
+/// - `no overlap`: With a `stallGrace` of zero, an attempt is cancelled before the next one begins, unless one of their
+///   servers is paused.
+/// - `checkpoints`: An attempt gets only a checkpoint that an attempt of its job has saved, and no older one than an
+///   earlier attempt got.
+/// - `watchers`: A watcher's first state has all that was seen before it began. No later state goes back or repeats.
+/// - `after the repair`: The sum of all accounts is that of the start. Each account has got exactly what the others
+///   have sent, in their order. Each confirmed call has taken effect. Inboxes are empty, due timers have fired, and the
+///   directory shows the expected timers. Each job has its outcome, and each watcher has the last state. While a
+///   flooded key hangs, another key and another kind answer within 0.7 s, and the excess is refused.
+///
+/// Once a time of day has been wrong, a timer may fire 0.5 s early, and may overtake a send of the last second before
+/// it.
+///
+/// Three crashes can set a harmless message aside. The workload retries it, as an operator would, and then ignores the
+/// order of that round's stored messages. During a check, it also retries paused jobs, and cancels the jobs that no
+/// member runs or can read. All other jobs must end without an operator.
 final class DurableWorkload: ActorWorkload {
     static let kind = WorkloadKind.durable
     /// A long partition outlasts the retention of request ids.

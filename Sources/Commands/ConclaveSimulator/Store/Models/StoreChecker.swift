@@ -5,6 +5,18 @@ internal import RaftCore
 ///
 /// The log gives only the order and the time. What an entry does follows from the calls that a client has sent. Each
 /// check returns a violation, or nil.
+///
+/// The checkers require:
+///
+/// - `store model`: A write is applied at most once, and never after it was refused. A read shows the keys as they were
+///   at some point while it ran. The commands of a connection take effect in order.
+/// - `expiry`: A key expires in the first entry after its deadline, and never comes back. The store's time is at most
+///   0.5 s ahead. Keys expire without traffic. In a run without faults, no read shows a key after its deadline.
+/// - `transactions`: All commands are applied in one entry, or none. A transaction that was discarded or had an error
+///   in its queue never reaches the log.
+/// - `watch`: `EXEC` commits only if no watched key has changed, and aborts only if one may have.
+/// - `subscriptions`: A subscriber gets no old message. It gets each later one once and in order, or is disconnected.
+///   This includes patterns, and the notifications of expiry.
 struct StoreChecker {
     /// A write or a transaction. It takes effect as a whole, in one entry, and at most once.
     struct Request {

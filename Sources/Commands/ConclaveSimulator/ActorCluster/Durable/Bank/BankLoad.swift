@@ -3,6 +3,10 @@ import ConclaveSimulation
 import Synchronization
 
 /// Moves money between durable accounts, with timers and request ids, and compares each reply with `BankModel`.
+///
+/// It uses four accounts. They pay each other, at once or from a timer. All servers read, send, ask, and repeat each
+/// other's request ids. Some keys hang, get more asks than may wait, or fill each other's inboxes. Each reply lists the
+/// account's latest turns, so the checker need not search for their order.
 final class BankLoad: Sendable {
     private struct State {
         var model = BankModel()

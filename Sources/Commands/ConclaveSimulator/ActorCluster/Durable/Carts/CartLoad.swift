@@ -6,6 +6,9 @@ import Synchronization
 /// Migrates carts beside their turns, while upgrades, rollbacks and moves change the build that runs each key.
 ///
 /// It keeps adding keys, so that the old build stores older states after each migration.
+///
+/// It uses up to 64 carts. The new build raises their version, converts a field and removes two. It migrates them two
+/// at a time, beside their turns, and mostly although servers have the old build.
 final class CartLoad: Sendable {
     private static let keyLimit = 64
 

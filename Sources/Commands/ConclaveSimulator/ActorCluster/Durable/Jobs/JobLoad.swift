@@ -4,6 +4,11 @@ import ConclaveSimulation
 import Synchronization
 
 /// Starts, cancels and retries jobs, and checks their outcomes after a repair.
+///
+/// It uses two customers. They start and cancel jobs, also in turns that throw. An operator cancels and retries jobs
+/// too. Each process watches both customers, one of them with a slow reader.
+///
+/// It also uses a guest. It starts endless imports, and then deletes itself.
 final class JobLoad: Sendable {
     /// A customer that deletes itself. Nothing else ends its imports.
     private static let guest = "guest"

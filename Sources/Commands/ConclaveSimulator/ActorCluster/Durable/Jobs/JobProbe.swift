@@ -2,25 +2,52 @@ import ConclaveCluster
 import ConclaveSimulation
 
 /// A scripted test of a promise about jobs that holds only in a healthy cluster. It runs once, and must pass.
+///
+/// A *starter* is the durable actor that has started a job.
 enum JobProbe: String, CaseIterable {
+    /// One starter's backlog fills all slots within 0.4 s, and keeps them filled. Another starter's job waits for at
+    /// most two rounds of it.
     case fairness
+    /// No job returns to the server on which it has failed, although only that server has a free slot.
     case brokenServer = "broken server"
+    /// After a `JobRetry`, the next attempt is not early, and at most 1.5 s late. It gets the failed attempt's last
+    /// checkpoint.
     case namedDelay = "named delay"
+    /// Two jobs pause after exactly three attempts. `retryJob` lets one finish, and `cancelJob` ends the other.
     case pause
+    /// A deletion cancels the job of an earlier turn, and not that of its own turn. Both outcomes arrive.
     case deletion = "deleted starter"
+    /// A pause of up to 4.5 s, or a partition of up to 4 s, restarts no job with the default `stallGrace`. The job
+    /// outlasts its timeout, which each checkpoint restarts.
     case stall
+    /// The same as `stall`, with the partition.
     case partition = "short partition"
+    /// Each server in turn stops and restarts while all slots are taken. No job that needs less than `stopGrace` runs
+    /// twice.
     case deployment
+    /// After a kill, the next attempt has each checkpoint that was saved 1.5 s before it.
     case crash = "saved progress"
+    /// The value that an attempt returns after its timeout does not count.
     case partialValue = "partial value"
+    /// A starter whose jobs never end does not stop another starter's backlog.
     case slowStarter = "slow starter"
+    /// A job that always hangs runs twice, and another job then begins at once.
     case hungJob = "hung job"
+    /// After progress or a `JobRetry`, a retry takes the free slot of its last server.
     case busyServers = "retry beside busy servers"
+    /// Three kills do not end a job. It succeeds after `retryJob`.
     case crashLoop = "crash loop"
+    /// A starter's last new job waits for at most one retry for each of its jobs.
     case retries
+    /// With a rate of five a second, 16 jobs begin over 3 to 5 s.
     case rate
+    /// Seven failures after new checkpoints do not lengthen the backoff.
     case backoffAfterProgress = "backoff after progress"
+    /// A backlog fills the memory during an outage, and then drains. Values that are smaller than their jobs commit
+    /// even beyond the reserve, and larger ones use it. Ballast takes all but 128 KiB of the memory.
     case fullMemory = "full memory"
+    /// The schedule of the article *Jobs* reports once a day, although daylight saving skips or repeats its hour. Its
+    /// timers are 1 to 5 ms late.
     case dailySchedule = "daily schedule"
 
     /// The time that links and leaders get after the last fault has ended.

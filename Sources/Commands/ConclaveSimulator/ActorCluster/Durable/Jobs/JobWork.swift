@@ -3,6 +3,16 @@ import ConclaveSimulation
 import Synchronization
 
 /// The work of all jobs, and the outside service that it calls. It records each attempt in an `AttemptLedger`.
+///
+/// Each server has two *slots* for each kind of job, so it runs at most two at once. In half of the seeds, all work
+/// fails on one server, except during a check.
+///
+/// - `charge`: It is slow, times out, ignores its cancellation, fails, names its own delay or is refused. The new build
+///   adds an optional field.
+/// - `import`: It saves a checkpoint every 0.5 s, for up to 15 s. Some attempts fail or hang, and the third failure
+///   pauses the job. Its `stopGrace` is 3 s. Its `stallGrace` is zero in half of the seeds.
+/// - `report`: A `JobKind` that at most one server runs. The third failure ends the job.
+/// - `ping`: It returns at once. Its `rate` is five starts a second.
 final class JobWork: Sendable {
     /// The concurrency limit of each kind on each server.
     static let limit = 2

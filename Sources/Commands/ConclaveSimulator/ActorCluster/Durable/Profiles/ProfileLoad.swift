@@ -3,6 +3,9 @@ import ConclaveSimulation
 import Synchronization
 
 /// Calls profiles from both builds, while upgrades, rollbacks and moves change the build that runs each key.
+///
+/// It uses two profiles. The new build adds a field to their state, and an optional field to two messages. Each key
+/// runs in the build of its owner.
 final class ProfileLoad: Sendable {
     private enum Call {
         /// Only the new build can send a bonus.

@@ -3,6 +3,9 @@ import ConclaveSimulation
 import Synchronization
 
 /// Lets timers race with cancellations, deletions and sends. After a repair, `SessionModel` replays the journal.
+///
+/// It uses three sessions. They start, replace and cancel timers, and delete themselves. Payments race with the timers.
+/// Each turn reports to a durable journal, which the checker replays after a round.
 final class SessionLoad: Sendable {
     private struct State {
         var model = SessionModel()

@@ -3,6 +3,10 @@ import ConclaveSimulation
 import Synchronization
 
 /// Changes and deletes tickets by turns and by repairs, and reads and queries them. Only the new build has the index.
+///
+/// It uses five tickets. Turns and repairs change and delete them, one step at a time. All servers read them. The new
+/// build also counts, sums and finds them by an index, with ranges and in both orders. Any server continues a page. A
+/// reader keeps a copy from their changes. It crashes at any page, and continues on any server.
 final class TicketLoad: Sendable {
     private enum Method { case turn, correction, oneLineImport }
 
