@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-# Release 0.7.0 made ActorBehavior a SendableMetatype: see "From 0.6.0" in Upgrading.md. The compiler no longer prints
+# Release 0.7.0 made ActorBehavior a SendableMetatype: see its section in CHANGELOG.md. The compiler no longer prints
 # the requirement for the other three declarations, because ActorBehavior implies it.
 METATYPE_GAINED = "ActorBehavior: protocol ActorBehavior : BehaviorRuntime"
 METATYPE_IMPLIED = ("AsyncBehavior: protocol ", "ConnectionBehavior: protocol ",
