@@ -2,7 +2,7 @@
 package struct Backoff: Equatable, Sendable {
     /// The first delay, before jitter.
     package let minimum: Duration
-    private let maximum: Duration
+    package let maximum: Duration
     /// The largest fraction (0 to 1) randomly taken off a delay, so that attempts that failed together spread out.
     private let jitter: Double
     /// An attempt that lasted this long counts as a success. Nil if only `reset` ends a series of failures.
