@@ -79,7 +79,9 @@ extension ActorCluster {
         typeChecks.begin(type, kind: kind) {
             Task(executorPreference: system.taskExecutor) { [self] in
                 do { _ = try await check(type, kind: kind, isAwaited: false, outline: outline) } catch {
-                    guard !Task.isCancelled, (error as? ClusterError)?.reason ?? .stopped != .stopped else { return }
+                    guard !Task.isCancelled, let reason = (error as? ClusterError)?.reason, reason != .stopped else {
+                        return
+                    }
                     local.log(.warning, "\(kind) was not compared with its stored data: \(error)", printed: true)
                 }
             }
@@ -158,7 +160,7 @@ extension ActorCluster {
         isComplete: Bool,
         isAwaited: Bool
     ) {
-        guard registry.stateTypes.withLock({ $0[kind] ?? type }) == type else { return }
+        if let registered = registry.stateTypes.withLock({ $0[kind] }), registered != type { return }
         let new = typeChecks.update(entries, of: type, kind: kind, isComplete: isComplete, isAwaited: isAwaited)
         for finding in new {
             let fields = ["kind": finding.kind, "key": finding.key, "effect": finding.effect.description]

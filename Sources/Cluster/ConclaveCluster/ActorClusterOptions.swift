@@ -312,10 +312,12 @@ public struct ActorClusterOptions: Sendable {
             (.seconds(1) ... .seconds(86_400)).contains(requestIDRetention),
             "a request id is kept for 1 s to a day, not \(requestIDRetention)"
         )
-        try require(
-            requestIDLifetime ?? requestIDRetention >= requestIDRetention,
-            "requestIDLifetime is at least requestIDRetention, which is \(requestIDRetention)"
-        )
+        if let requestIDLifetime {
+            try require(
+                requestIDLifetime >= requestIDRetention,
+                "requestIDLifetime is at least requestIDRetention, which is \(requestIDRetention)"
+            )
+        }
         var raft = RaftNodeOptions(joining: name, id: id)
         raft.encryption = encryption
         raft.routes = try checked(routes)

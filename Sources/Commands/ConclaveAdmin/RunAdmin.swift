@@ -231,7 +231,8 @@ private func takeSnapshots(_ options: AdminOptions, _ write: (String) -> Void) t
 func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     let answers = try askAll(options, ["RAFT.INFO"])
     let strangers = ClusterView.errors(among: answers, options, timeoutSeconds: questionSeconds)
-    let showsEncryption = options.json || answers.contains { $0.reply.map(encryptionCells)?.first ?? "off" != "off" }
+    let encryptions = answers.compactMap { $0.reply.map(encryptionCells)?.first }
+    let showsEncryption = options.json || encryptions.contains { $0 != "off" }
     let showsCatchUp = options.json || answers.contains { $0.reply.map(catchUpCell)?.isEmpty == false }
     let lastEntry = ["last term", "last index"]
     let columns =

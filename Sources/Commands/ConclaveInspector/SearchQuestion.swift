@@ -16,7 +16,7 @@ enum SearchQuestion: Equatable, Sendable {
         switch request.path {
         case "/api/keys":
             let query = try HTTPQuery(request.query, allowed: common + ["job", "order", "limit"], repeated: "where")
-            guard query["order"] ?? "any" == "any" else { throw .badRequest("For 'order', send 'any' or nothing.") }
+            if let order = query["order"], order != "any" { throw .badRequest("For 'order', send 'any' or nothing.") }
             guard ["where", "idle", "order"].contains(where: { query[$0] != nil }) else { return nil }
             self = try .keys(query.filter(), query.cursor(), limit: query.limit())
         case "/api/count":

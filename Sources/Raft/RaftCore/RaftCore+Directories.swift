@@ -69,7 +69,8 @@ extension RaftCore {
     package func mayRecord(_ member: NodeID, incarnation: UInt64) -> Bool {
         if let recorded = configuration.listing(of: member).incarnation { return recorded == incarnation }
         guard let place = place(of: member), leading.peers[place].hasAccepted else { return false }
-        return leading.peers[place].incarnation ?? incarnation == incarnation
+        guard let answering = leading.peers[place].incarnation else { return true }
+        return answering == incarnation
     }
 }
 

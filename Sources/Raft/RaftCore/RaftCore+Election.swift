@@ -170,8 +170,9 @@ extension RaftCore {
     mutating func answerVote(_ candidate: NodeID, last: LogPosition, isTransfer: Bool) {
         if ignoresCandidate(withLast: last) { return }
         let isFree = leader == nil && (isTransfer || now >= promiseUntil)
-        let granted = isFree && (hardState.vote ?? candidate) == candidate && last >= log.last
-        guard granted else { return send(.voteResponse(granted: false), to: candidate) }
+        guard isFree, hardState.vote == nil || hardState.vote == candidate, last >= log.last else {
+            return send(.voteResponse(granted: false), to: candidate)
+        }
         if hardState.vote == nil {
             hardState.vote = candidate
             hardStateChanged = true

@@ -83,7 +83,7 @@ extension RaftCore {
     mutating func hear(_ peer: NodeID, in session: ReplicationSession) -> Int? {
         guard role == .leader, let place = place(of: peer), leading.peers[place].session == session else { return nil }
         if let sender = lastSender {
-            guard leading.peers[place].incarnation ?? sender == sender else {
+            if let earlier = leading.peers[place].incarnation, earlier != sender {
                 // Another directory now runs at the address of an unrecorded learner.
                 let progress = newProgress(of: peer)
                 leading.peers[place] = progress

@@ -37,7 +37,7 @@ struct ListOrder: Sendable {
             let mark = elements.last?.string
             let kind: Kind = mark == WireFormat.setMark ? .set : mark == WireFormat.dictionaryMark ? .dictionary : .list
             // The cases of a compact enum may have different types at one place.
-            kinds[path] = kinds[path] ?? kind == kind ? kind : .list
+            if let earlier = kinds[path], earlier != kind { kinds[path] = .list } else { kinds[path] = kind }
             for (index, element) in elements.enumerated() {
                 add(element, at: path + [.position(index % kind.rawValue)])
             }

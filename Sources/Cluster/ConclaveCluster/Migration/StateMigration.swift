@@ -48,7 +48,7 @@ package struct StateMigration: Sendable {
     }
 
     private func require(plan: String?) throws(ClusterError) {
-        guard plan ?? planID != planID else { return }
+        guard let plan, plan != planID else { return }
         throw ClusterError(.conflict, "that plan is for another kind, or another build of it. Make a new one")
     }
 

@@ -140,7 +140,7 @@ extension DurableRepairs {
 
     /// False in a dry run. Throws if the caller requires another plan.
     func mayCommit(_ plan: Plan) throws(ClusterError) -> Bool {
-        guard requiredPlanID ?? plan.id == plan.id else {
+        if let requiredPlanID, requiredPlanID != plan.id {
             throw ClusterError(
                 .conflict,
                 "the data or the request has changed since that plan was made. Make a new one"

@@ -37,7 +37,10 @@ final class LocalReplica: Sendable {
 
     func memberStatus(_ ownership: Ownership) -> MemberStatus {
         let all = raft.status.current.configuration.members
-        let isAnyAbsent = all.contains { ownership.membership(of: $0)?.phase ?? .suspended == .suspended }
+        let isAnyAbsent = all.contains { server in
+            guard let membership = ownership.membership(of: server) else { return true }
+            return membership.phase == .suspended
+        }
         return MemberStatus(all: all, isAnyAbsent: isAnyAbsent, ownership: ownership)
     }
 

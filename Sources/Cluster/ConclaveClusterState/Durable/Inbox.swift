@@ -136,7 +136,7 @@ package struct Inbox: Sendable {
 
     /// Removes the timers with this name that are set aside, or all of them.
     mutating func removeSetAsideTimers(named name: ClusterName?) {
-        func matches(_ item: InboxItem) -> Bool { item.timer != nil && item.timer == name ?? item.timer }
+        func matches(_ item: InboxItem) -> Bool { item.timer != nil && (name == nil || item.timer == name) }
         for item in setAside where matches(item) { _ = removed(item) }
         setAside.removeAll(where: matches)
     }

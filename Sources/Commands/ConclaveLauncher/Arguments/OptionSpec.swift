@@ -15,7 +15,10 @@ struct OptionSpec: Equatable {
         ["SIZE", "MS"].contains(placeholder) || ["--seconds", "--minutes", "--allowed-gap"].contains(name)
     }
 
-    func matches(_ text: some StringProtocol) -> Bool { text == name || text == short ?? name }
+    func matches(_ text: some StringProtocol) -> Bool {
+        if let short, text == short { return true }
+        return text == name
+    }
 
     /// `-p, --port PORT`
     var synopsis: String {

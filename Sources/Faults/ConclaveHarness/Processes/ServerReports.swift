@@ -51,7 +51,7 @@ struct ServerReports {
     var isRemoved: Bool { standing == "removed" }
 
     /// Whether the server is a voter that has not yet led or followed in any term.
-    var awaitsElection: Bool { standing == "voter" && (role?.term ?? .zero) == .zero }
+    var awaitsElection: Bool { standing == "voter" && (role == nil || role?.term == Term.zero) }
 
     private struct Event: Decodable {
         var event: String

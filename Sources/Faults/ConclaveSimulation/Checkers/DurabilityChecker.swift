@@ -126,7 +126,7 @@ package struct DurabilityChecker: Sendable {
         guard let disk = disks[server] else { return false }
         if let gone = gone[server], gone.start.index >= index || gone.term(at: index) == term { return true }
         if disk.lost?.contains(index) == true, term <= disk.lostTerm { return true }
-        guard disk.last ?? index >= index else { return false }
+        if let last = disk.last, last < index { return false }
         return disk.durable.start.index >= index || disk.durable.term(at: index) == term
     }
 }

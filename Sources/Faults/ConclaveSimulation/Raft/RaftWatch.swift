@@ -169,7 +169,11 @@ final class RaftWatch: Sendable {
     func reachesAll(_ id: NodeID) { onlyPartners.withLock { $0[id] = nil } }
 
     fileprivate func lets(_ one: NodeID, talkTo other: NodeID) -> Bool {
-        onlyPartners.withLock { $0.isEmpty || ($0[one] ?? other) == other && ($0[other] ?? one) == one }
+        onlyPartners.withLock { partners in
+            if let partner = partners[one], partner != other { return false }
+            if let partner = partners[other], partner != one { return false }
+            return true
+        }
     }
 
     fileprivate func heard(_ sender: NodeID, by receiver: NodeID) {

@@ -196,7 +196,7 @@ private final class PartialBackup: Sendable {
 
     init(replacing path: String, isForced: Bool) throws {
         let kind = (try? FileManager.default.attributesOfItem(atPath: path))?[.type] as? FileAttributeType
-        guard kind ?? .typeRegular == .typeRegular else {
+        if let kind, kind != .typeRegular {
             throw Unusable("\(path) is not a regular file. Pass the name of a file")
         }
         (disk, name) = try PosixDisk.containing(path, opensReadOnly: false)

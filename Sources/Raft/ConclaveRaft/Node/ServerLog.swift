@@ -48,7 +48,8 @@ extension Recovered {
         guard isAlone(in: core.configuration) else { return false }
         let last = entries.last { $0.kind == .configuration && $0.index > damaged.last?.index ?? .zero }
         if let newest = last.flatMap({ Configuration(decoding: $0.payload) }) { return isAlone(in: newest) }
-        return hardState.vote ?? core.id == core.id
+        guard let vote = hardState.vote else { return true }
+        return vote == core.id
     }
 
     /// Problems that were found in the log, for operators, one per element.

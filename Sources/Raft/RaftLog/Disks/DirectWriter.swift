@@ -36,7 +36,7 @@ package final class DirectWriter: BackgroundWriter {
         guard let descriptor = direct?.descriptor ?? DirectWrites.open(file.name, in: disk.directory) else {
             return false
         }
-        precondition(direct?.name ?? file.name == file.name, "the previous file was not closed")
+        if let direct { precondition(direct.name == file.name, "the previous file was not closed") }
         direct = DiskFile(number: descriptor.rawValue, name: file.name)
         guard writes.start(descriptor, at: offset, bytes) else { return false }
         lengthBytes = bytes.count

@@ -46,7 +46,7 @@ extension EndMark {
 
     /// A crash or a repeated copy may leave several marks. With nil, those of all incarnations count.
     static func latest(among names: [String], of incarnation: UInt64? = nil) -> EndMark? {
-        names.compactMap(EndMark.init).filter { $0.incarnation == incarnation ?? $0.incarnation }
+        names.compactMap(EndMark.init).filter { incarnation == nil || $0.incarnation == incarnation }
             .max { ($0.segment, $0.nextSequence) < ($1.segment, $1.nextSequence) }
     }
 

@@ -60,9 +60,9 @@ package struct LogRemains: Sendable {
     private mutating func searchMembers(_ disk: any Disk, _ names: [String]) {
         var found: [(index: LogIndex, payload: [UInt8])] = []
         for name in names where SnapshotFormat.parse(name) != nil {
-            guard let reader = try? SnapshotReader(copy: name, on: disk), let payload = try? reader.configuration(),
-                reader.cluster == identity?.cluster ?? reader.cluster
+            guard let reader = try? SnapshotReader(copy: name, on: disk), let payload = try? reader.configuration()
             else { continue }
+            if let identity, reader.cluster != identity.cluster { continue }
             found.append((reader.info.position.index, payload))
         }
         for id in names.compactMap(SegmentHeader.id(fromFileName:)).sorted() {

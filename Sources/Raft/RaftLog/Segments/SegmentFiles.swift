@@ -227,7 +227,8 @@ extension SegmentFiles {
     var isActiveFileGone: Bool {
         do {
             let inode = try disk.inode(of: active.file.name)
-            return inode != activeInode ?? inode
+            guard let activeInode else { return false }
+            return inode != activeInode
         } catch {
             return error.cause == .notFound
         }

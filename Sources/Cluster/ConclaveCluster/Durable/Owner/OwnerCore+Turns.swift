@@ -92,7 +92,7 @@ extension OwnerCore {
             timeOfDay: time.timeOfDay,
             ownedFor: (time.now - (owned.shards[id.actor.shard]?.since ?? 0)).microseconds,
             lease: settings.times.lease.microseconds,
-            mayRunAlone: isolatedRetries.first ?? id == id,
+            mayRunAlone: isolatedRetries.isEmpty || isolatedRetries.first == id,
             holdsInbox: waits.holdsInbox(of: id),
             awaitedSend: awaitedSend,
             members: owned.members

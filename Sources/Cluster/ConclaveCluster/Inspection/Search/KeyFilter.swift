@@ -89,7 +89,7 @@ package struct KeyFilter: Equatable, Sendable {
     /// Nil if the state must be decoded.
     private func matches(_ state: StoredState) -> Bool? {
         guard !topNames.isEmpty else { return true }
-        guard version ?? state.version == state.version else { return nil }
+        if let version, version != state.version { return nil }
         let result = WireValue.read(state.bytes, fields: topNames) { value -> Bool? in
             for index in conditions.indices {
                 let (isMet, isPlain) = conditions[index].test(value)

@@ -102,9 +102,8 @@ extension JobTable {
 
 extension JobsOfKind.Conditions {
     fileprivate func admits(_ process: ServerProcess, among runners: @autoclosure () -> [ServerProcess]) -> Bool {
-        guard !unreadableFor.contains(process.process), reservedFor ?? process.server == process.server else {
-            return false
-        }
+        guard !unreadableFor.contains(process.process) else { return false }
+        if let reservedFor, reservedFor != process.server { return false }
         return !avoids.contains(process.server)
             || !runners().contains { !avoids.contains($0.server) && !unreadableFor.contains($0.process) }
     }

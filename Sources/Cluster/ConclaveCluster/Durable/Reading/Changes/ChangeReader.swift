@@ -77,7 +77,7 @@ struct ChangeReader: Sendable {
 
     /// Goes back to the first state that this reader may read differently than the one that has saved the position.
     private mutating func continuation(of saved: TypedPosition, _ call: inout ReadCall) async throws -> ChangePosition {
-        guard typeDigest ?? saved.type == saved.type else { return saved.position.rewound(to: 0) }
+        if let typeDigest, typeDigest != saved.type { return saved.position.rewound(to: 0) }
         guard let summary = saved.unread else { return saved.position }
         let rewound = saved.position.rewound(to: summary.firstStamp)
         var states = try await ChangeRound(call.look(lookup(after: rewound)).source ?? .recent([]), after: rewound)
