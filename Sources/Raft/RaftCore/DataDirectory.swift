@@ -29,6 +29,7 @@ package enum Listing: Hashable, Sendable {
 }
 
 extension Configuration {
+    /// What this configuration alone says. A running server may know more: see `RaftCore.expectedDirectory(of:)`.
     package func listing(of id: NodeID) -> Listing {
         if let incarnation = record(of: id)?.incarnation { return .recorded(incarnation: incarnation) }
         return isVoter(id) ? .founder : .unrecorded

@@ -30,8 +30,8 @@ struct Progress: Sendable {
     var session: ReplicationSession
     /// Empty for a learner, and for a server that is being removed.
     private(set) var votes: VotingHalves
-    /// The data directory that messages go to. A server that is being removed keeps its listing.
-    private(set) var listing = Listing.unrecorded
+    /// The data directory that messages go to. A server that is being removed keeps its last one.
+    private(set) var expectedDirectory = Listing.unrecorded
     /// The data directory that has answered, which all other fields describe. Nil until that is known.
     private(set) var incarnation: UInt64?
     private(set) var hasAccepted = false
@@ -207,14 +207,14 @@ extension Progress {
     mutating func follow(_ configuration: Configuration) {
         votes = VotingHalves(of: id, in: configuration)
         guard configuration.members.contains(id) else { return }
-        listing = configuration.listing(of: id)
+        expectedDirectory = configuration.listing(of: id)
         if let incarnation { answered(by: incarnation) }
     }
 
     /// The leader relies on a founder from its first answer on, also before the configuration records it (rule P28).
     mutating func answered(by incarnation: UInt64) {
         self.incarnation = incarnation
-        if listing == .founder { listing = .recorded(incarnation: incarnation) }
+        if expectedDirectory == .founder { expectedDirectory = .recorded(incarnation: incarnation) }
     }
 
     /// Begins the next round of catching up, if the peer has finished the last one.

@@ -41,11 +41,15 @@ extension RaftCore {
 
 extension RaftCore {
     /// The directory that `peer` stands for now. This server exchanges messages only with that one.
-    package func listing(of peer: NodeID) -> Listing {
+    ///
+    /// This can differ from the configuration's listing. A leader also knows which founders have answered, and which
+    /// servers it is removing. Any other server also knows which directories have shown it a newer log.
+    package func expectedDirectory(of peer: NodeID) -> Listing {
         if let place = place(of: peer) {
-            let listing = leading.peers[place].listing
+            let expected = leading.peers[place].expectedDirectory
             // Until a founder's demotion is committed, another leader may still count on that founder's vote.
-            return listing == .unrecorded && openConfigurations[0].listing(of: peer) == .founder ? .founder : listing
+            if expected == .unrecorded, openConfigurations[0].listing(of: peer) == .founder { return .founder }
+            return expected
         }
         let newer = newerPeers.incarnation(of: peer, newerThan: log.last)
         return newer.map(Listing.recorded) ?? configuration.listing(of: peer)
@@ -54,11 +58,11 @@ extension RaftCore {
     /// The leader, or the one that takes this empty joiner for a founder.
     package var leaderToReach: NodeID? { leader ?? (isEmptyJoiner ? mistakenLeader?.id : nil) }
 
-    /// The incarnation in the `listing` of each other server that has one.
+    /// The incarnation in the `expectedDirectory` of each other server that has one.
     package var peerIncarnations: [NodeID: UInt64] {
         var incarnations: [NodeID: UInt64] = [:]
         for peer in configuration.members + peers.map(\.id) + newerPeers.ids where peer != id {
-            incarnations[peer] = listing(of: peer).incarnation
+            incarnations[peer] = expectedDirectory(of: peer).incarnation
         }
         return incarnations
     }
@@ -124,12 +128,12 @@ extension RaftCore {
         }
         // A release up to 0.6.0 names no receiver. It names no cluster either, so its newer log proves nothing.
         if let last = message.shownLog, last > log.last,
-            message.receiver != nil || listing(of: message.from).allows(sender)
+            message.receiver != nil || expectedDirectory(of: message.from).allows(sender)
         {
             newerPeers.record(message.from, incarnation: sender, last: last)
             return newerPeers.incarnation(of: message.from, newerThan: log.last) == sender
         }
-        return listing(of: message.from).allows(sender)
+        return expectedDirectory(of: message.from).allows(sender)
     }
 }
 
@@ -142,8 +146,9 @@ extension RaftCore {
         message.receiver =
             switch kind {
             case .preVoteRequest, .voteRequest: configuration.listing(of: peer)
-            case .preVoteResponse, .voteResponse, .termPassed: lastSender.map(Listing.recorded) ?? listing(of: peer)
-            default: listing(of: peer)
+            case .preVoteResponse, .voteResponse, .termPassed:
+                lastSender.map(Listing.recorded) ?? expectedDirectory(of: peer)
+            default: expectedDirectory(of: peer)
             }
         return message
     }

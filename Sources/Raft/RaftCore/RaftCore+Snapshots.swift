@@ -30,7 +30,7 @@ extension RaftCore {
                     term: term,
                     session: leading.peers[place].session,
                     to: leading.peers[place].id,
-                    receiver: listing(of: leading.peers[place].id),
+                    receiver: expectedDirectory(of: leading.peers[place].id),
                     snapshot: transfer.snapshot,
                     offset: offset,
                     sizeBytes: chunkBytes,

@@ -24,7 +24,7 @@ final class PeerLinks: Sendable {
             transport: transport,
             in: local.system,
             onEvent: { [events] in events.publish($0) },
-            listing: { raft.listing(of: $0) }
+            listing: { raft.listingInConfiguration(of: $0) }
         )
     }
 }

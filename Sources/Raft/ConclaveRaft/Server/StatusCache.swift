@@ -138,7 +138,9 @@ package final class StatusCache: Sendable {
         return status
     }
 
-    package func listing(of id: NodeID) -> Listing { status.withLock { $0.configuration.listing(of: id) } }
+    package func listingInConfiguration(of id: NodeID) -> Listing {
+        status.withLock { $0.configuration.listing(of: id) }
+    }
 
     var isLeader: Bool { status.withLock { $0.role == .leader } }
 

@@ -66,9 +66,9 @@ import Testing
         #expect(core.demoteFounder(for: MemberRecord(n2)) == nil)
         #expect(core.demoteFounder(for: MemberRecord(n3, incarnation: 7)) == LogIndex(2))
         core.sync()
-        #expect(core.configuration.learners == [n3] && core.listing(of: n3) == .founder)
+        #expect(core.configuration.learners == [n3] && core.expectedDirectory(of: n3) == .founder)
         core.hear(accepted(2), from: n2, sender: 5)
-        #expect(core.listing(of: n3) == .unrecorded)
+        #expect(core.expectedDirectory(of: n3) == .unrecorded)
     }
 
     @Test("P43: chunks name a founder until its demotion is committed")
