@@ -1,4 +1,5 @@
 // A server is an id with an incarnation, and each voter of each configuration means one data directory (rule P43).
+// The exceptions for old releases are in RaftCore+OldReleases.swift.
 
 // MARK: - This server
 
@@ -13,17 +14,9 @@ extension RaftCore {
 
     /// Whether this directory has a vote in the last configuration known to be committed, or in the next one.
     var mayBeVoter: Bool {
-        if isAddedWithoutRecord, configuration.isVoter(id) { return true }
+        if isPromotedWithoutRecord { return true }
         return directory.isNamed(by: configuration.listing(of: id))
             && openConfigurations.contains { $0.isVoter(id) && isNamed(in: $0) }
-    }
-
-    /// Whether the log has just added this id, and has not recorded it. Releases up to 0.7.0 may promote such a
-    /// learner, which then looks like a founder. Without its vote, no leader could be elected to record it.
-    private var isAddedWithoutRecord: Bool {
-        let recent = configurations.lastTwo
-        return recent.contains { $0.learners.contains(id) }
-            && recent.allSatisfy { $0.listing(of: id).incarnation == nil }
     }
 
     /// A joiner catches up through configurations from before it was added. They say nothing about its removal.
@@ -93,31 +86,28 @@ extension RaftCore {
 
     private mutating func checkReceiver(of message: RaftMessage) -> Bool {
         guard let receiver = message.receiver, !directory.isNamed(by: receiver) else { return true }
-        if receiver == .founder, isAddedWithoutRecord, message.shownLog ?? .start >= log.last { return true }
-        // In an answer, release 0.7.0 sends the listing of its own configuration, which may be old.
-        switch message.kind {
-        case .preVoteRequest, .voteRequest: return false
-        case .preVoteResponse, .voteResponse: return receiver == .founder
-        // A term has one leader, so no other directory counts an answer to that leader.
-        default: if !message.isFromLeader { return true }
-        }
-        guard receiver == .founder else { return false }
+        if isForPromotedLearner(message) || toleratesOldListing(in: message) { return true }
+        guard receiver == .founder, message.isFromLeader else { return false }
         // This leader has already treated this directory as its learner.
         if message.term == term, hardState.vote == message.from { return true }
-        if message.term > max(term, mistakenLeader?.term ?? .zero) {
-            mistakenLeader = (message.from, message.term)
-            // This server's request to become a learner must reach that directory, and not its predecessor.
-            if let sender = message.sender, let last = message.shownLog, isEmptyJoiner {
-                newerPeers.record(message.from, incarnation: sender, last: last)
-            }
-            output.events.append(
-                .warning(
-                    "server \(message.from.rawValue) takes this joining server for a founder. If this server does not "
-                        + "become a member soon, remove server \(id.rawValue) from the cluster, and add it again"
-                )
-            )
-        }
+        recordMistakenLeader(of: message)
         return false
+    }
+
+    /// A leader takes this joiner for a founder. Warns once in each term.
+    private mutating func recordMistakenLeader(of message: RaftMessage) {
+        guard message.term > max(term, mistakenLeader?.term ?? .zero) else { return }
+        mistakenLeader = (message.from, message.term)
+        // This server's request to become a learner must reach that directory, and not its predecessor.
+        if let sender = message.sender, let last = message.shownLog, isEmptyJoiner {
+            newerPeers.record(message.from, incarnation: sender, last: last)
+        }
+        output.events.append(
+            .warning(
+                "server \(message.from.rawValue) takes this joining server for a founder. If this server does not "
+                    + "become a member soon, remove server \(id.rawValue) from the cluster, and add it again"
+            )
+        )
     }
 
     private mutating func checkSender(of message: RaftMessage) -> Bool {
@@ -126,10 +116,8 @@ extension RaftCore {
         case .preVoteResponse, .voteResponse: return configuration.listing(of: message.from).allows(sender)
         default: break
         }
-        // A release up to 0.6.0 names no receiver. It names no cluster either, so its newer log proves nothing.
-        if let last = message.shownLog, last > log.last,
-            message.receiver != nil || expectedDirectory(of: message.from).allows(sender)
-        {
+        if mayBeFromOtherCluster(message) { return false }
+        if let last = message.shownLog, last > log.last {
             newerPeers.record(message.from, incarnation: sender, last: last)
             return newerPeers.incarnation(of: message.from, newerThan: log.last) == sender
         }
@@ -155,7 +143,7 @@ extension RaftCore {
 }
 
 extension RaftMessage {
-    fileprivate var isFromLeader: Bool {
+    var isFromLeader: Bool {
         switch kind {
         case .appendEntries, .installSnapshot, .acknowledged, .timeoutNow: true
         default: false
@@ -163,7 +151,7 @@ extension RaftMessage {
     }
 
     /// The end of the log of a candidate or a leader. A leader's log is newer than any other log of its term.
-    fileprivate var shownLog: LogPosition? {
+    var shownLog: LogPosition? {
         switch kind {
         case .preVoteRequest(let last), .voteRequest(let last, _): last
         default: isFromLeader ? LogPosition(index: LogIndex(.max), term: term) : nil

@@ -13,15 +13,10 @@ extension RaftCore {
         leading.peers[place].messageDue = true
     }
 
-    /// Says whether `peer` discards chunks that arrive while it stores one, as releases up to 0.3.0 do.
-    package mutating func setTakesSingleChunks(_ takesSingleChunks: Bool, of peer: NodeID) {
-        if takesSingleChunks { singleChunkPeers.insert(peer) } else { singleChunkPeers.remove(peer) }
-    }
-
     mutating func sendDueChunks(toPeerAt place: Int) {
         guard var transfer = leading.peers[place].transfer else { return }
         let chunkBytes = limits.snapshotChunkBytes
-        let limit = singleChunkPeers.contains(leading.peers[place].id) ? 1 : limits.inflightChunks
+        let limit = inflightChunkLimit(of: leading.peers[place].id)
         let horizon = UInt64(timing.electionTicks.upperBound)
         while let offset = transfer.takeDueOffset(chunkBytes: chunkBytes, limit: limit, horizon: horizon, now: now) {
             output.chunksToSend.append(

@@ -119,8 +119,7 @@ package struct RaftCore: Sendable {
         do { try restored.check() } catch { preconditionFailure("\(id) cannot start: \(error)") }
         self.id = id
         self.directory = directory
-        // A directory that joined under release 0.7.0 or older has no mark, but it starts without founders.
-        wasAdded = !directory.isJoiner && !configuration.voters.isEmpty
+        wasAdded = !directory.isJoiner && !Self.mayBeUnmarkedJoiner(startingWith: configuration)
         self.timing = timing
         self.limits = limits
         random = SplitMix64(seed: seed)
