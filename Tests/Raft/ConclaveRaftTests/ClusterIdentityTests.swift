@@ -10,7 +10,7 @@ struct ClusterIdentityTests {
     /// Server N has the incarnation `base + N`.
     private struct Server {
         let id: NodeID
-        var state: ClusterIdentity
+        var state: PeerChecks
 
         /// Without voters, the log is empty.
         init(
@@ -34,7 +34,7 @@ struct ClusterIdentityTests {
             )
             let directory = DataDirectory(incarnation: base + number, isJoiner: false)
             let core = RaftCore(id: id, directory: directory, configuration: .unknown, restored: restored, seed: 1)
-            state = ClusterIdentity(stored: identity, core)
+            state = PeerChecks(storedIdentity: identity, core)
         }
 
         mutating func hear(_ other: Server, leading term: UInt64? = nil) -> ClusterIdentity.Verdict {
@@ -182,7 +182,7 @@ struct ClusterIdentityTests {
     }
 }
 
-extension ClusterIdentity {
+extension PeerChecks {
     fileprivate mutating func isAtFault(refusedBy peer: NodeID, incarnation: UInt64) -> Bool {
         interpretRefusal(by: peer, incarnation: incarnation, isInbound: true) == .incarnation
     }

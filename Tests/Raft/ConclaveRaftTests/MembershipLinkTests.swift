@@ -33,13 +33,13 @@ struct MembershipLinkTests {
 
     /// The membership of server 1, which tries an address for 10 ticks.
     private func membership(at port: UInt16, operatorRecords: [MemberRecord] = []) -> Membership {
-        let identity = SharedIdentity(ClusterIdentity(stored: nil, leader()))
+        let checks = SharedPeerChecks(PeerChecks(storedIdentity: nil, leader()))
         return Membership(
             own: record(n1, port, incarnation: 1),
             operatorRecords: operatorRecords,
             process: 1,
             timeout: 10,
-            outbox: Outbox(transport: links, identity: identity)
+            outbox: Outbox(transport: links, checks: checks)
         )
     }
 

@@ -253,11 +253,11 @@ struct Membership {
 
     // MARK: Following the configuration
 
-    /// Updates the links, and the `ClusterIdentity` by which connections are checked.
+    /// Updates the links, and the `PeerChecks` of the connections.
     mutating func follow(_ core: RaftCore) {
-        let incarnations = outbox.identity.state.withLock { identity in
-            identity.follow(core)
-            return identity.peerIncarnations
+        let incarnations = outbox.checks.state.withLock { checks in
+            checks.follow(core)
+            return checks.facts.peerIncarnations
         }
         // Without addresses, the transport finds servers by id.
         guard let own, !own.peerAddress.isEmpty else { return }

@@ -76,7 +76,7 @@ extension LinkRefusal {
         7,
         "reads under a lease need the same drift of clocks and the same heartbeat on all servers, and these differ"
     )
-    /// Never sent. It replaces `incarnation` if the server that refuses is the stranger. See `ClusterIdentity`.
+    /// Never sent. It replaces `incarnation` if the server that refuses is the stranger. See `RefusalAdvice`.
     package static let byStranger = LinkRefusal(
         8,
         "the two servers have data of different clusters. A server can only join with an empty data directory"

@@ -239,7 +239,7 @@ struct LogWriter: Behavior {
 
     /// A full disk must still take votes and deletions. The configuration vouches for the server until a later attempt.
     private mutating func storeIdentity() throws {
-        guard let identity = outbox.identity.state.withLock({ $0.identity }), identity != storedIdentity else { return }
+        guard let identity = outbox.checks.state.withLock({ $0.identity }), identity != storedIdentity else { return }
         let fits = try usingDisk {
             try unlessDiskIsFull { () throws(LogError) in try log.storeClusterIdentity(identity) }
         }

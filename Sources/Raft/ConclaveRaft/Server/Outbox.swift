@@ -5,7 +5,7 @@ import RaftCore
 /// Encodes messages and passes them to the transport. Any thread may use it.
 struct Outbox: Sendable {
     let transport: any Transport
-    let identity: SharedIdentity
+    let checks: SharedPeerChecks
 
     func send(_ message: RaftMessage) {
         send(.raft(message), to: message.to)
@@ -17,7 +17,7 @@ struct Outbox: Sendable {
 
     func send(_ message: WireMessage, to server: NodeID) {
         let isStamped = transport.version(of: server).stampsIdentity
-        var stamp = isStamped ? identity.state.withLock { $0.stamp(for: server) } : nil
+        var stamp = isStamped ? checks.state.withLock { $0.stamp(for: server) } : nil
         if case .raft(let raft) = message, let receiver = raft.receiver {
             // A server of release 0.7.0 or older would handle a message for another directory.
             guard receiver.allows(transport.incarnation(of: server)) else { return }

@@ -97,7 +97,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
             files: files,
             snapshot: recovered.snapshot,
             logEnd: LogPosition(index: core.lastIndex, term: core.term),
-            identity: SharedIdentity(ClusterIdentity(stored: storedIdentity, core)),
+            checks: SharedPeerChecks(PeerChecks(storedIdentity: storedIdentity, core)),
             storedIdentity: storedIdentity,
             transport: transport,
             status: status,

@@ -25,7 +25,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     let snapshot: SnapshotInfo?
     /// The last index and the server's term at the start.
     let logEnd: LogPosition
-    let identity: SharedIdentity
+    let checks: SharedPeerChecks
     let storedIdentity: UInt64?
     let transport: any Transport
     let status: StatusCache
@@ -41,7 +41,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     private var warn: @Sendable (String) -> Void { { [onEvent = configuration.onEvent] in onEvent(.warning($0)) } }
 
     func start(under node: borrowing Context<Never>) throws -> References {
-        let outbox = Outbox(transport: transport, identity: identity)
+        let outbox = Outbox(transport: transport, checks: checks)
         let isSimulated = configuration.hooks?.writesSnapshotsInline == true
         let thread = SnapshotThread(runsInline: isSimulated)
         let snapshotService = try node.spawn("snapshots", options: Self.blocking) {
@@ -87,7 +87,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
             sink: ConsensusSink(
                 consensus: consensus,
                 id: configuration.id,
-                identity: identity,
+                checks: checks,
                 status: status,
                 version: Machine.storedVersion,
                 canApply: Machine.canApply
