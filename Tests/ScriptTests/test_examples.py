@@ -33,7 +33,7 @@ class ExampleTests(unittest.TestCase):
         self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
         in_pages, in_comments = map(int, re.findall(r"\d+", result.stdout))
         self.assertGreater(in_pages, 90)
-        self.assertGreaterEqual(in_comments, 400)
+        self.assertGreaterEqual(in_comments, 300)
 
     def test_a_copy_may_add_lines_indentation_private_and_example_seeds(self) -> None:
         self.expect({COPY: MARKER + "    private let a = 1\n    other()\n    run(seeds: exampleSeeds(5))  // twice\n"})
@@ -79,6 +79,17 @@ class ExampleTests(unittest.TestCase):
         comment = {SOURCE: "/// Runs.\n///\n/// ```swift\n/// let b = 2\n///\n/// use(b)\n/// ```\nfunc run() {}\n"}
         self.expect({**comment, "Tests/Other.swift": "let b = 2\n\nuse(b)\n"})
         self.expect({**comment, "Tests/Other.swift": "let b = 2\nother()\nuse(b)\n"}, f"{SOURCE}:4: no test has")
+
+    def test_only_one_comment_may_have_an_example(self) -> None:
+        comment = "/// ```swift\n/// let a = 1\n/// ```\nfunc run() {}\n"
+        other = "Sources/Raft/Two/Type.swift"
+        indented = comment.replace("///", "    ///")
+        self.expect({SOURCE: comment + comment}, f"{SOURCE}:6: repeats the example at {SOURCE}:2")
+        self.expect({SOURCE: comment, other: indented}, f"{other}:2: repeats the example at {SOURCE}:2")
+
+    def test_a_comment_may_quote_a_page_or_a_part_of_another_example(self) -> None:
+        whole = "/// ```swift\n/// let a = 1\n/// run(seeds: 5)  // twice\n/// ```\nstruct A {}\n"
+        self.expect({SOURCE: whole + "/// ```swift\n/// let a = 1\n/// ```\nfunc run() {}\n"})
 
     def test_code_that_must_not_compile_does_not_count(self) -> None:
         self.expect({SOURCE: "/// ```swift\n/// use(b)\n/// ```\n", "Tests/Mistakes/One.swift": "use(b)\n"},

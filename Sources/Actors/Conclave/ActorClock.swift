@@ -43,10 +43,6 @@ public struct ActorClock: Clock {
 
     /// Waits until `deadline`, without holding a thread.
     ///
-    /// ```swift
-    /// try await system.clock.sleep(until: system.clock.now.advanced(by: .seconds(1)))
-    /// ```
-    ///
     /// - Throws: `CancellationError` as soon as the calling task is cancelled, or if the system shuts down meanwhile.
     public func sleep(until deadline: Instant, tolerance: Duration? = nil) async throws {
         try await sleep(Sleeper(), until: deadline)

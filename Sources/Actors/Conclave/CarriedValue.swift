@@ -17,16 +17,6 @@ public struct CarriedValue: Sendable {
 
     /// Lets the value of a task-local variable follow messages.
     ///
-    /// ```swift
-    /// struct Traces: ActorInstrument {
-    ///     let carriedValues = [CarriedValue(ServiceContext.$current)]
-    /// }
-    /// ```
-    ///
-    /// ```swift
-    /// let traced = ActorSystem("bank", instrument: Traces())
-    /// ```
-    ///
     /// - Parameter local: the projection of a task-local variable, such as `ServiceContext.$current`.
     public init<Value>(_ local: TaskLocal<Value?>) {
         pack = { rest in

@@ -67,28 +67,6 @@ public protocol Instrument: Sendable {
 }
 
 /// A name for `Instrument` that does not clash with `import Tracing`.
-///
-/// ```swift
-/// struct ActorMetrics: ActorInstrument {
-///     func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64 {
-///         DispatchTime.now().uptimeNanoseconds
-///     }
-///     func handlerBegins(in actor: ActorInfo, mark: UInt64?) {
-///         guard let mark else { return }
-///         Metrics.Timer(label: "actor_mailbox_wait", dimensions: [("behavior", actor.behaviorName)])
-///             .recordNanoseconds(DispatchTime.now().uptimeNanoseconds - mark)
-///     }
-///     func handlerEnded(in actor: ActorInfo, error: (any Error)?) {
-///         let outcome = error == nil ? "handled" : "failed"
-///         Counter(label: "actor_messages", dimensions: [("behavior", actor.behaviorName), ("outcome", outcome)])
-///             .increment()
-///     }
-/// }
-/// ```
-///
-/// ```swift
-/// let measured = ActorSystem("bank", instrument: ActorMetrics())
-/// ```
 public typealias ActorInstrument = Instrument
 
 extension Instrument {
@@ -108,13 +86,7 @@ extension Instrument {
 
 /// An instrument's view of an actor, which is cheap to copy and computes its properties on demand.
 ///
-/// ```swift
-/// func handlerEnded(in actor: ActorInfo, error: (any Error)?) {
-///     let outcome = error == nil ? "handled" : "failed"
-///     Counter(label: "actor_messages", dimensions: [("behavior", actor.behaviorName), ("outcome", outcome)])
-///         .increment()
-/// }
-/// ```
+/// `Instrument.handlerEnded` has an example.
 public struct ActorInfo: Sendable, Hashable {
     private let cell: ActorCell
 

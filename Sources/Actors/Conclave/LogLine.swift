@@ -8,10 +8,6 @@
 /// ```
 public struct LogLine: Hashable, Sendable {
     /// How important a line is. The raw values are those of swift-log's levels.
-    ///
-    /// ```swift
-    /// try turn.log("the refund needs an operator: \(outcome)", level: .error)
-    /// ```
     public enum Level: String, Comparable, Sendable {
         /// May happen for each message or actor: dead letters, full mailboxes, actor exits, connections.
         case debug
@@ -58,13 +54,6 @@ public struct LogLine: Hashable, Sendable {
 
 extension ActorSystem {
     /// Calls `handler` with a line for each future event from this system's actors and its Raft node.
-    ///
-    /// ```swift
-    /// system.onLog { line in
-    ///     let level = Logger.Level(rawValue: line.level.rawValue) ?? .info
-    ///     logger.log(level: level, "\(line.text)", metadata: line.fields.mapValues { .string($0) })
-    /// }
-    /// ```
     ///
     /// It replaces the default log, which prints the errors of nodes, durable actors and jobs: see `FailureOutput`.
     ///

@@ -1,10 +1,6 @@
 /// An actor's mailbox, chosen when the actor is spawned.
 ///
-/// ```swift
-/// let bounded = SpawnOptions(mailbox: .bounded(100, overflow: .rejectNewest))
-/// let donations = try system.spawn("donations", options: bounded) { Account() }
-/// if donations.offer(.deposit(5)) != nil { print("busy, try again later") }
-/// ```
+/// `ActorRef.offer` has an example.
 ///
 /// The capacity limits only messages. Monitors, exits, timers and answers are never refused, and keep their place among
 /// the messages. Each monitor, link, timer and open ask adds at most one node.

@@ -37,12 +37,6 @@ public final class Registry: @unchecked Sendable {
 
     /// Gives `actor` a name; to name itself, an actor uses `Context.register`.
     ///
-    /// ```swift
-    /// let treasury = try system.spawn { Account() }
-    /// try system.registry.register("treasury", treasury)
-    /// system.registry.lookup("treasury", of: Account.Message.self)?.send(.deposit(100))
-    /// ```
-    ///
     /// If the actor has the name through another reference with the same message type, such as an earlier result of
     /// `ActorRef.mapping`, lookups return `actor` from now on. The name is visible at once, even if `actor` is still
     /// starting.
@@ -60,12 +54,6 @@ public final class Registry: @unchecked Sendable {
     }
 
     /// Returns the actor with this name, or nil if no actor has it or the message type differs.
-    ///
-    /// ```swift
-    /// let treasury = try system.spawn { Account() }
-    /// try system.registry.register("treasury", treasury)
-    /// system.registry.lookup("treasury", of: Account.Message.self)?.send(.deposit(100))
-    /// ```
     public func lookup<Message>(_ name: String, of message: Message.Type = Message.self) -> ActorRef<Message>? {
         guard let cell = visibleEntry(name)?.cell, cell.header.pointee.runtime.messageType == message else {
             return nil
@@ -83,13 +71,6 @@ public final class Registry: @unchecked Sendable {
     public var names: [String] { lock.withLock { entries.filter(\.value.isVisible) }.keys.sorted() }
 
     /// Returns the group with this name and message type, which is created on first use and never removed.
-    ///
-    /// ```swift
-    /// let savers = system.registry.group("savers", of: Account.Message.self)
-    /// savers.join(alice)
-    /// savers.join(bob)
-    /// savers.broadcast(.deposit(5))
-    /// ```
     public func group<Message>(_ name: String, of message: Message.Type = Message.self) -> Group<Message> {
         let key = GroupKey(name: name, message: ObjectIdentifier(message))
         lock.lock()

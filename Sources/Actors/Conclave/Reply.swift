@@ -71,13 +71,7 @@ public struct Reply<Value>: Sendable {
 
     /// Replies with the value, or fails the ask.
     ///
-    /// ```swift
-    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-    ///     switch message {
-    ///     case .open(let owner, let reply): reply(with: Result { try context.spawn(owner) { Account() } })
-    ///     }
-    /// }
-    /// ```
+    /// `Context.spawn` has an example.
     public func callAsFunction<Failure: Error>(with result: sending Result<Value, Failure>) {
         switch result {
         case .success(let value): self(value)
@@ -96,12 +90,6 @@ public struct Reply<Value>: Sendable {
 
 extension Reply where Value == Void {
     /// Replies without a value.
-    ///
-    /// ```swift
-    /// guard amount <= total else { return reply(throwing: Overdrawn()) }
-    /// total -= amount
-    /// reply()
-    /// ```
     @inlinable public func callAsFunction() { callAsFunction(()) }
 }
 

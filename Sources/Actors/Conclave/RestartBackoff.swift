@@ -20,12 +20,6 @@ public struct RestartBackoff: Hashable, Sendable {
 
     /// Makes a backoff from `minimum` to `maximum`, with `quietTime` defaulting to twice the maximum.
     ///
-    /// ```swift
-    /// var patient = SpawnOptions(restart: .permanent, backoff: RestartBackoff(.milliseconds(100), upTo: .seconds(10)))
-    /// patient.restartsWithoutLimit = true
-    /// try system.spawn("patient-rates", options: patient) { Rates() }
-    /// ```
-    ///
     /// - Parameters:
     ///   - minimum: the delay after the first failure, above zero.
     ///   - maximum: the longest delay, at least `minimum`.

@@ -1,8 +1,6 @@
 /// The limit for restarts (OTP's restart intensity): at most `maximum` within `period`.
 ///
-/// ```swift
-/// context.supervise(.oneForAll, intensity: RestartIntensity(3, per: .seconds(10)))
-/// ```
+/// `Context.supervise` has an example.
 ///
 /// If it is exceeded, the parent ends with all its children, and its own supervisor decides. A `DynamicSupervisor`
 /// whose children have their own budgets ends only the child.
@@ -23,10 +21,6 @@ public struct RestartIntensity: Hashable, Sendable {
     public var budget: Budget
 
     /// At most `maximum` restarts within `period`.
-    ///
-    /// ```swift
-    /// context.supervise(.oneForAll, intensity: RestartIntensity(3, per: .seconds(10)))
-    /// ```
     ///
     /// - Parameters:
     ///   - maximum: zero or more. With zero, the first restart exceeds the limit.

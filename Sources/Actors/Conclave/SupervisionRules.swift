@@ -1,12 +1,6 @@
 /// Which children are restarted when one fails, in OTP's terms.
 ///
-/// ```swift
-/// let (_, exchange) = try system.spawnSupervisor("exchange", strategy: .restForOne) { context in
-///     let rates = try context.spawn("rates", options: .permanent) { Rates() }
-///     let desk = try context.spawn("desk", options: .permanent) { Desk(rates: rates) }
-///     return (rates: rates, desk: desk)
-/// }
-/// ```
+/// `ActorSystem.spawnSupervisor` has an example.
 public enum SupervisionStrategy: Hashable, Sendable {
     /// Only the failed child.
     case oneForOne

@@ -20,15 +20,6 @@ public struct Supervisor: Behavior {
     private let startChildren: (borrowing Context<Never>) throws -> Void
 
     /// Makes a supervisor that calls `startChildren` after passing the other parameters to `Context.supervise`.
-    ///
-    /// ```swift
-    /// try system.spawn("bank") {
-    ///     Supervisor(strategy: .oneForAll) { context in
-    ///         try context.spawn("cash", options: .permanent) { Account() }
-    ///         try context.spawn("fees", options: .permanent) { Account() }
-    ///     }
-    /// }
-    /// ```
     public init(
         strategy: SupervisionStrategy = .oneForOne,
         intensity: RestartIntensity? = nil,

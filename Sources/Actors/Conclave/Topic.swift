@@ -27,12 +27,6 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     private let subscribers = Atomic<Int>(0)
 
     /// A topic without subscribers.
-    ///
-    /// ```swift
-    /// let bonuses = Topic<Int>()
-    /// bonuses.subscribe(alice) { .deposit($0) }
-    /// bonuses.publish(3)
-    /// ```
     public init() {}
 
     deinit {
@@ -43,12 +37,6 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     }
 
     /// Delivers `event` to all current subscribers.
-    ///
-    /// ```swift
-    /// let bonuses = Topic<Int>()
-    /// bonuses.subscribe(alice) { .deposit($0) }
-    /// bonuses.publish(3)
-    /// ```
     public func publish(_ event: Event) {
         guard hasSubscribers, !ThreadState.current.isDiscarding else { return }
         for subscriber in lock.withLock({ entries }).all {
@@ -69,12 +57,6 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     // MARK: Actors
 
     /// Sends `actor` a message for each event from now on, until the actor ends or `unsubscribe` is called.
-    ///
-    /// ```swift
-    /// let bonuses = Topic<Int>()
-    /// bonuses.subscribe(alice) { .deposit($0) }
-    /// bonuses.publish(3)
-    /// ```
     ///
     /// A second subscription replaces the first, so an actor may subscribe in `started`. Ignores ended actors. A
     /// reference from `ActorRef.mapping` may also replace earlier ones: see there.

@@ -29,12 +29,6 @@ public struct TrapIsolation: Sendable, Hashable {
     public static let off = TrapIsolation(limit: 0)
 
     /// The process survives the first `limit` traps (1 to 128) in the system's actors, and 256 in all systems.
-    ///
-    /// ```swift
-    /// let imports = ActorSystem("imports", trapIsolation: .upTo(32))
-    /// let parser = try imports.spawn("parser", options: .permanent) { Parser() }
-    /// parser.send(.parse([]))  // traps: the parser is restarted, the others continue
-    /// ```
     public static func upTo(_ limit: Int) -> TrapIsolation {
         precondition((1...128).contains(limit), "the limit of trap isolation must be between 1 and 128")
         return TrapIsolation(limit: limit)

@@ -45,10 +45,7 @@ extension ActorCluster {
 
     /// Lets this server run the jobs of a type, with all options. See ``run(_:limit:timeout:attempts:backoff:_:)``.
     ///
-    /// ```swift
-    /// let options = JobOptions(rate: JobRate(10, per: .seconds(1)))
-    /// try cluster.run(Charge.self, options: options) { job, attempt in try await charge(job.cents, attempt.key) }
-    /// ```
+    /// ``JobRate`` has an example.
     ///
     /// - Throws: `ClusterError`, with `nameTaken` if this server already runs this kind of job, or with `invalid` for
     ///   invalid options.
@@ -61,10 +58,6 @@ extension ActorCluster {
     }
 
     /// Lets this server run the jobs of a kind. See ``run(_:limit:timeout:attempts:backoff:_:)``.
-    ///
-    /// ```swift
-    /// try cluster.run(charge) { cents, attempt in try await bank.charge(cents, idempotencyKey: attempt.key) }
-    /// ```
     ///
     /// - Throws: `ClusterError`, with `nameTaken` if this server already runs this kind of job, or with `invalid` for
     ///   invalid options.

@@ -22,16 +22,6 @@ extension ActorCluster {
 
     /// Starts a server from its storage, or initializes empty storage.
     ///
-    /// ```swift
-    /// let options = ActorClusterOptions(
-    ///     id: NodeID(1),
-    ///     peers: [NodeID(1): "shop-1:7101", NodeID(2): "shop-2:7101", NodeID(3): "shop-3:7101"],
-    ///     secret: Secret(secretBytes),
-    ///     directory: "/var/lib/shop"
-    /// )
-    /// let cluster = try await ActorCluster(options, in: system)
-    /// ```
-    ///
     /// Does not wait for the other servers. Calls that need a majority wait for it until their timeout.
     ///
     /// - Throws: `ClusterError` for invalid options; `RaftPortTaken`; `RaftNodeError` if the storage or the addresses

@@ -183,16 +183,6 @@ public struct ActorClusterOptions: Sendable {
 
     /// Settings for a founder. The cluster is founded when all `peers` run for the first time.
     ///
-    /// ```swift
-    /// let options = ActorClusterOptions(
-    ///     id: NodeID(1),
-    ///     peers: [NodeID(1): "shop-1:7101", NodeID(2): "shop-2:7101", NodeID(3): "shop-3:7101"],
-    ///     secret: Secret(secretBytes),
-    ///     directory: "/var/lib/shop"
-    /// )
-    /// let cluster = try await ActorCluster(options, in: system)
-    /// ```
-    ///
     /// - Parameters:
     ///   - id: this server's key in `peers`.
     ///   - peers: the addresses of all founders, including this server.

@@ -41,12 +41,6 @@ public final class ClusterActorSystem: DistributedActorSystem, Sendable {
 
     /// Makes a system on one server.
     ///
-    /// ```swift
-    /// let actors = ClusterActorSystem(cluster)
-    /// let greeter = Greeter(actorSystem: actors)
-    /// try await actors.register(greeter, as: "greeter")
-    /// ```
-    ///
     /// - Parameters:
     ///   - cluster: carries the calls and keeps the names.
     ///   - callTimeout: how long a remote call waits for its result.
@@ -56,12 +50,6 @@ public final class ClusterActorSystem: DistributedActorSystem, Sendable {
     }
 
     /// Gives an actor of this system a unique name, as `ActorCluster.register` does, and returns the fencing token.
-    ///
-    /// ```swift
-    /// let actors = ClusterActorSystem(cluster)
-    /// let greeter = Greeter(actorSystem: actors)
-    /// try await actors.register(greeter, as: "greeter")
-    /// ```
     ///
     /// The name is freed when the actor is released, or by `ActorCluster.unregister`. If this server's lease ends, the
     /// actor loses its name and takes no more remote calls. Nothing can stop its local calls: see ``terminated(_:)``.

@@ -10,13 +10,6 @@ public import Conclave
 /// ```
 public struct Done: Codable, Hashable, Sendable {
     /// The only value.
-    ///
-    /// ```swift
-    /// try cluster.run(charge) { cents, attempt in
-    ///     try await pay(attempt.key, cents)
-    ///     return Done()
-    /// }
-    /// ```
     public init() {}
 }
 

@@ -1,14 +1,6 @@
 /// An error from another server, or a message that could not travel.
 ///
-/// ```swift
-/// do {
-///     print(try await orders.ask("17") { .total($0) })
-/// } catch let error as RemoteError {
-///     print("the handler threw \(error.typeName): \(error.text)")
-/// } catch let error as ClusterError where error.reason == .outcomeUnknown {
-///     print("the message may have taken effect")
-/// }
-/// ```
+/// `ClusterError` has an example.
 ///
 /// The other server may run another build, so an error keeps its own type only if the program has declared that type
 /// with `ActorClusterOptions.declareError(_:as:)` or `DurableBehavior.declaredErrors`.

@@ -34,10 +34,6 @@ public struct Inspector: Sendable {
 
     /// Starts the inspector's actors, below a supervisor named `inspector`. They run until `stop` or the shutdown.
     ///
-    /// ```swift
-    /// let inspector = try Inspector.start(on: .loopback(port: 7080), in: system, cluster: cluster)
-    /// ```
-    ///
     /// - Parameters:
     ///   - address: where to listen.
     ///   - system: the actors to show.

@@ -38,13 +38,6 @@ private struct MachineFaults: FaultList {
 extension SimulatedMachine {
     /// Injects random faults from now on, and returns at once. All of them have healed after `duration`.
     ///
-    /// ```swift
-    /// let bank = try simulation.machine("bank") { machine in
-    ///     try machine.system.registry.register("alice", machine.system.spawn("alice") { Account() })
-    /// }
-    /// bank.injectFaults(for: .seconds(30))
-    /// ```
-    ///
     /// The machine pauses, its disk is slow or hangs, its clock drifts, and it crashes. After a crash it restarts at
     /// once, so ``system`` stays valid, but references to its earlier actors do not.
     ///

@@ -90,12 +90,6 @@ public final class SimulatedMachine: Sendable {
 
     /// Reruns the boot closure, first crashing the machine if it is up.
     ///
-    /// ```swift
-    /// bank.crash()
-    /// try simulation.advance(by: .seconds(5))
-    /// try bank.restart()
-    /// ```
-    ///
     /// - Throws: any error from the boot closure. The machine is up regardless.
     public func restart() throws {
         crash()

@@ -90,12 +90,6 @@ extension Simulation {
 
     /// A copy of an actor's behaviour, for the conditions of ``always(_:_:)`` and ``eventually(_:within:_:)``.
     ///
-    /// ```swift
-    /// simulation.always("alice is not overdrawn") {
-    ///     simulation.state(of: alice, as: Account.self)?.total ?? 0 >= 0
-    /// }
-    /// ```
-    ///
     /// - Returns: nil if the actor has ended, restarts, is in the middle of a handler, or is a remote reference.
     /// - Precondition: the actor belongs to this simulation, and its behaviour has this type.
     public func state<Held: ActorBehavior>(of actor: ActorRef<Held.Message>, as type: Held.Type) -> Held? {

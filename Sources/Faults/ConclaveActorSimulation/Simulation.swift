@@ -91,13 +91,6 @@ public final class Simulation: Sendable {
 
     /// Adds a machine and starts it.
     ///
-    /// ```swift
-    /// let bank = try simulation.machine("bank") { machine in
-    ///     try machine.system.registry.register("alice", machine.system.spawn("alice") { Account() })
-    /// }
-    /// bank.injectFaults(for: .seconds(30))
-    /// ```
-    ///
     /// - Parameters:
     ///   - name: the name in traces.
     ///   - clockPartsPerMillion: how much faster its clock runs than true time. Negative is slower.
@@ -280,12 +273,6 @@ public final class Simulation: Sendable {
     package var lateFailure: SimulationError? { runs.withLock { $0.lateFailure } }
 
     /// Creates an independent generator, for example for a client. Other draws do not change its numbers.
-    ///
-    /// ```swift
-    /// var random = simulation.makeRandom()
-    /// let cents = Int.random(in: 1...100, using: &random)
-    /// simulation.note("pays \(cents)")
-    /// ```
     public func makeRandom() -> SimulationRandom { SimulationRandom(seed: world.draw()) }
 }
 

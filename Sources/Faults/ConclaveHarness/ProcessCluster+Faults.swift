@@ -29,12 +29,6 @@ extension ProcessCluster {
 
     /// Starts a server from its directory, unless it is running. Returns when it listens.
     ///
-    /// ```swift
-    /// let leader = try await cluster.leader()
-    /// try await cluster.kill(leader)
-    /// try await cluster.restart(leader)
-    /// ```
-    ///
     /// A server may need a majority before it listens, as in `requireCompatibleTypes`. If it cannot reach one, this
     /// call returns earlier, and the call that restores the majority waits for the server.
     public func restart(_ server: NodeID) async throws { try await inject(.restart(server)) }
@@ -55,12 +49,6 @@ extension ProcessCluster {
     }
 
     /// Ends a server's pause, or starts it if it is down.
-    ///
-    /// ```swift
-    /// try await cluster.pause(leader)
-    /// print("the next leader is \(try await cluster.leader())")
-    /// try await cluster.resume(leader)
-    /// ```
     public func resume(_ server: NodeID) async throws { try await inject(.resume(server)) }
 
     // MARK: The network
@@ -104,12 +92,6 @@ extension ProcessCluster {
     }
 
     /// Repairs all links.
-    ///
-    /// ```swift
-    /// try await cluster.partition([leader])
-    /// print("the majority follows \(try await cluster.leader())")
-    /// try await cluster.heal()
-    /// ```
     public func heal() async throws { try await inject(.heal) }
 
     // MARK: Any fault

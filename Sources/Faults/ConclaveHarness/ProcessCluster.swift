@@ -100,15 +100,6 @@ public final class ProcessCluster: Sendable {
     /// Starts a cluster, runs `body`, and kills all servers. A run that passes prints one line with its faults,
     /// and with the servers that had no role at the end.
     ///
-    /// ```swift
-    /// try await ProcessCluster.run(program, servers: 3) { cluster in
-    ///     let first = try await cluster.ask(cluster.servers[0], "ada", timeout: .seconds(60))
-    ///     try await cluster.isolate(cluster.leader())
-    ///     let second = try await cluster.ask(cluster.leader(), "bob", timeout: .seconds(60))
-    ///     try #require(first == "ada" && second == "ada")
-    /// }
-    /// ```
-    ///
     /// `body` begins when all servers have started, and all their links run through the harness. Conclave's nodes have
     /// then had their first election. The links are checked again before the first fault, and after `body`.
     /// If the process may open fewer than 4,096 files, this raises its soft limit.
@@ -246,11 +237,6 @@ public final class ProcessCluster: Sendable {
 
     /// Waits for a leader that a majority of the servers follows in its term, over links that are not cut.
     ///
-    /// ```swift
-    /// try await cluster.isolate(cluster.leader())
-    /// let second = try await cluster.ask(cluster.leader(), "bob", timeout: .seconds(60))
-    /// ```
-    ///
     /// So after a fault that takes the leader away, it returns the next one. It rests on the servers' own reports.
     ///
     /// - Throws: ``ProcessClusterError``; `CancellationError`.
@@ -277,11 +263,7 @@ public final class ProcessCluster: Sendable {
 
     /// Like ``ask(_:_:timeout:)``, but throws if the answer begins with `error: `, as it does if the server has thrown.
     ///
-    /// ```swift
-    /// _ = try? await history.record(client: client, key: "printer", name, clock: clock) {
-    ///     try await cluster.request(cluster.servers[client], name, timeout: .seconds(60))
-    /// }
-    /// ```
+    /// `HistoryRecorder` has an example.
     ///
     /// The error has the `mayHaveTakenEffect` of the server's error, so `HistoryRecorder.record` can use it.
     ///

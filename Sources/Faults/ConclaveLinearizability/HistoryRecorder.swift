@@ -27,26 +27,9 @@ public final class HistoryRecorder<Model: SequentialModel>: Sendable {
     private let operations = Mutex<[RecordedOperation<Model>]>([])
 
     /// Creates an empty history.
-    ///
-    /// ```swift
-    /// let history = HistoryRecorder<PrinterModel>()
-    /// let clock = { @Sendable in cluster.microseconds }
-    /// ```
-    ///
-    /// ```swift
-    /// _ = try? await history.record(client: client, key: "printer", name, clock: clock) {
-    ///     try await cluster.request(cluster.servers[client], name, timeout: .seconds(60))
-    /// }
-    /// ```
     public init(capacity: Int = 10_000_000) { self.capacity = capacity }
 
     /// Runs an operation, and records its call and its outcome.
-    ///
-    /// ```swift
-    /// _ = try? await history.record(client: client, key: "printer", name, clock: clock) {
-    ///     try await cluster.request(cluster.servers[client], name, timeout: .seconds(60))
-    /// }
-    /// ```
     ///
     /// If the operation throws, the error's `mayHaveTakenEffect` decides whether the outcome is unknown or the call has
     /// failed. Each unknown outcome makes the check slower and weaker.

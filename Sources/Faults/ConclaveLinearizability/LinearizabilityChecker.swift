@@ -32,22 +32,12 @@ public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
     public let limits: Limits
 
     /// Creates a checker.
-    ///
-    /// ```swift
-    /// let verdict = LinearizabilityChecker(PrinterModel()).check(history.history)
-    /// try #require(verdict.isPass, "\(verdict)")
-    /// ```
     public init(_ model: Model, limits: Limits = Limits()) {
         self.model = model
         self.limits = limits
     }
 
     /// Checks a history. A long check uses all processor cores.
-    ///
-    /// ```swift
-    /// let verdict = LinearizabilityChecker(PrinterModel()).check(history.history)
-    /// try #require(verdict.isPass, "\(verdict)")
-    /// ```
     ///
     /// A history without any answer tests nothing, so it is `undecided`. ``report(on:)`` also says what was tested.
     public func check(_ history: History<Model>) -> LinearizabilityVerdict<Model> {

@@ -36,10 +36,7 @@ public struct RecordedOperation<Model: SequentialModel>: Sendable {
 
 /// The calls of all clients, in any order.
 ///
-/// ```swift
-/// let history = recorder.history
-/// print(LinearizabilityChecker(model).report(on: history))
-/// ```
+/// `LinearizabilityChecker.report` has an example.
 public struct History<Model: SequentialModel>: Sendable {
     /// All calls, without exception. If one is missing, a correct object may seem to be faulty.
     public var operations: [RecordedOperation<Model>]

@@ -71,13 +71,6 @@ public protocol StateMachine: Sendable {
 
     /// Applies a committed command, given the index of its entry. By default, calls the form without an index.
     ///
-    /// ```swift
-    /// func apply(_ command: ArraySlice<UInt8>, at index: LogIndex, wantsResponse: Bool) -> Int {
-    ///     database.run("INSERT INTO orders VALUES (?, ?)", Int(index.rawValue), Int(command.first ?? 0))
-    ///     return Int(index.rawValue)
-    /// }
-    /// ```
-    ///
     /// The index is the same on all nodes, and grows with each command. It has gaps, because the log has other entries.
     mutating func apply(_ command: ArraySlice<UInt8>, at index: LogIndex, wantsResponse: Bool) throws -> Response
 

@@ -9,10 +9,6 @@ public struct NodeID: RawRepresentable, Hashable, Comparable, Sendable, CustomSt
     /// Creates a value from its number.
     public init(rawValue: UInt64) { self.rawValue = rawValue }
     /// Creates a value from its number.
-    ///
-    /// ```swift
-    /// let peers = [NodeID(1): "127.0.0.1:7101", NodeID(2): "127.0.0.1:7102", NodeID(3): "127.0.0.1:7103"]
-    /// ```
     @inlinable public init(_ value: UInt64) { self.init(rawValue: value) }
     /// Ordered by number.
     @inlinable public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
@@ -41,13 +37,6 @@ public struct Term: RawRepresentable, Hashable, Comparable, Sendable, CustomStri
 }
 
 /// A position in the replicated log. The first entry has index 1.
-///
-/// ```swift
-/// func apply(_ command: ArraySlice<UInt8>, at index: LogIndex, wantsResponse: Bool) -> Int {
-///     database.run("INSERT INTO orders VALUES (?, ?)", Int(index.rawValue), Int(command.first ?? 0))
-///     return Int(index.rawValue)
-/// }
-/// ```
 public struct LogIndex: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The number on disk and in messages.
     public let rawValue: UInt64

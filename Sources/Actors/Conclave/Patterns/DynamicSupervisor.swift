@@ -41,14 +41,6 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
 
     /// Makes a supervisor that has at most `limit` children, and refuses further starts with `TooManyChildren`.
     ///
-    /// ```swift
-    /// let reviews = try system.spawn("reviews") {
-    ///     DynamicSupervisor(limit: 100) { (account: ActorRef<Account.Message>) in Auditor(account: account) }
-    /// }
-    /// let review = try await reviews.start(bob)
-    /// try await reviews.stop(review)
-    /// ```
-    ///
     /// A child counts until it has ended permanently, also while it waits to restart. The other initialiser describes
     /// the other parameters.
     public init(
@@ -156,13 +148,7 @@ public struct DynamicSupervisorMessage<Argument: Sendable, ChildMessage>: Sendab
 extension ActorRef {
     /// Starts a child of this dynamic supervisor.
     ///
-    /// ```swift
-    /// let reviews = try system.spawn("reviews") {
-    ///     DynamicSupervisor(limit: 100) { (account: ActorRef<Account.Message>) in Auditor(account: account) }
-    /// }
-    /// let review = try await reviews.start(bob)
-    /// try await reviews.stop(review)
-    /// ```
+    /// ``DynamicSupervisor`` has an example.
     ///
     /// If the caller times out or is cancelled first, the child is not started, or is stopped again.
     ///
@@ -181,13 +167,7 @@ extension ActorRef {
 
     /// Permanently stops a child of this dynamic supervisor and waits for it to end.
     ///
-    /// ```swift
-    /// let reviews = try system.spawn("reviews") {
-    ///     DynamicSupervisor(limit: 100) { (account: ActorRef<Account.Message>) in Auditor(account: account) }
-    /// }
-    /// let review = try await reviews.start(bob)
-    /// try await reviews.stop(review)
-    /// ```
+    /// ``DynamicSupervisor`` has an example.
     ///
     /// The timeout is 30 s longer than the child's shutdown time, or 30 s if the child has none.
     ///

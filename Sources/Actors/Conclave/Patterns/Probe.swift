@@ -18,16 +18,6 @@ public struct Probe<Message>: Sendable {
 
     /// Starts a probe. It keeps each message until `next` takes it.
     ///
-    /// ```swift
-    /// let cash = try Probe<Int>(in: system)
-    /// let teller = try system.spawn { Teller(account: account, cash: cash.ref) }
-    /// teller.send(.pay(70))
-    /// teller.send(.pay(70))
-    /// teller.send(.pay(30))
-    /// #expect(try await cash.next() == 70)
-    /// #expect(try await cash.next() == 30)
-    /// ```
-    ///
     /// - Throws: `SpawnError`.
     public init(_ name: String? = nil, in system: ActorSystem) throws {
         let record = ProbeRecord<Message>()
@@ -37,16 +27,6 @@ public struct Probe<Message>: Sendable {
 
     /// Takes the oldest message, or waits for one. Finds each message that was sent before the call, however short
     /// `time` is. A call that throws takes no message.
-    ///
-    /// ```swift
-    /// let cash = try Probe<Int>(in: system)
-    /// let teller = try system.spawn { Teller(account: account, cash: cash.ref) }
-    /// teller.send(.pay(70))
-    /// teller.send(.pay(70))
-    /// teller.send(.pay(30))
-    /// #expect(try await cash.next() == 70)
-    /// #expect(try await cash.next() == 30)
-    /// ```
     ///
     /// - Throws: `ProbeError.noMessage` after `time`, or `CancellationError`.
     public func next(within time: Duration = .seconds(5)) async throws -> sending Message {

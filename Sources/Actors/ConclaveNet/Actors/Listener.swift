@@ -80,13 +80,6 @@ public struct Listener<Accepted: Behavior>: Behavior {
 extension Listener where Accepted: ConnectionBehavior {
     /// Makes the behaviour of a listener.
     ///
-    /// ```swift
-    /// let socket = try Socket.listen(on: .loopback(port: 7400))
-    /// try system.spawn("listener", options: .permanent) {
-    ///     Listener(on: socket) { Echo(connection: $0) }
-    /// }
-    /// ```
-    ///
     /// - Parameters:
     ///   - socket: a socket from ``Socket/listen(on:backlog:)``.
     ///   - maximumConnections: how many connections are served at a time.

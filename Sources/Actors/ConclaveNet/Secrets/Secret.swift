@@ -12,10 +12,6 @@ public struct Secret: Sendable {
     private let digest: [UInt8]
 
     /// Makes a secret of at least one byte. For a key, use at least 16 random bytes.
-    ///
-    /// ```swift
-    /// let secret = Secret(try Data(contentsOf: URL(filePath: "cluster-secret")))
-    /// ```
     public init(_ bytes: some Sequence<UInt8>) {
         revealed = Array(bytes)
         precondition(!revealed.isEmpty, "a secret must not be empty")

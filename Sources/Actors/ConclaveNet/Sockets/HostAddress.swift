@@ -19,10 +19,6 @@ public struct HostAddress: Hashable, Sendable {
 
     /// Parses `db-1.example.org:7101`, `10.0.0.1:7101` or `[fd00::1]:7101`.
     ///
-    /// ```swift
-    /// let port = try RaftPort(on: HostAddress("0.0.0.0:7101"))
-    /// ```
-    ///
     /// A name has at most 249 bytes: ASCII letters, digits, `-`, `_`, and dots between its parts or at its end.
     ///
     /// - Throws: ``SocketAddressError``.

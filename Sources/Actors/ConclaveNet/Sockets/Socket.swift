@@ -13,12 +13,7 @@ package enum Transfer: Equatable, Sendable {
 
 /// A TCP socket for a ``Listener``, closed when it is released.
 ///
-/// ```swift
-/// let socket = try Socket.listen(on: .loopback(port: 7400))
-/// try system.spawn("listener", options: .permanent) {
-///     Listener(on: socket) { Echo(connection: $0) }
-/// }
-/// ```
+/// ``Listener`` has an example.
 public final class Socket: Sendable {
     /// Closed only in `deinit`, so that no owner uses the number after the kernel has reassigned it.
     package let descriptor: FileDescriptor
@@ -62,12 +57,7 @@ extension Socket {
 
     /// Opens a socket that listens on `address`.
     ///
-    /// ```swift
-    /// let socket = try Socket.listen(on: .loopback(port: 7400))
-    /// try system.spawn("listener", options: .permanent) {
-    ///     Listener(on: socket) { Echo(connection: $0) }
-    /// }
-    /// ```
+    /// ``Listener`` has an example.
     ///
     /// - Parameters:
     ///   - address: the local address. With port 0, the kernel chooses a port: see ``localAddress``.

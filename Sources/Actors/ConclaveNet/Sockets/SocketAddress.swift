@@ -74,10 +74,6 @@ extension SocketAddress {
 
     /// Parses `127.0.0.1:7001`, `localhost:7001` or `[::1]:7001`.
     ///
-    /// ```swift
-    /// let address = try SocketAddress("0.0.0.0:7400", loopbackOnly: false)
-    /// ```
-    ///
     /// - Parameters:
     ///   - text: a numeric host and a port.
     ///   - loopbackOnly: accepts only 127.0.0.1, ::1 and localhost. Pass false to reach other machines, or to be

@@ -31,10 +31,7 @@ extension AgentCall: Codable {
 extension ActorRef {
     /// Runs a function on a ``RemoteAgent``, and returns its result.
     ///
-    /// ```swift
-    /// let library = try cluster.singleton("library") { _ in RemoteAgent(Library()) }
-    /// let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"))
-    /// ```
+    /// `RemoteAgent` has an example.
     ///
     /// - Throws: the errors of `ask`; the function's error, which is a `RemoteError` if it comes from another server
     ///   and its type is not declared; a `RemoteError` with the type name `UnknownFunction` if the agent's build has

@@ -56,11 +56,6 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
 
     /// Like ``call(_:timeout:)``, but all calls with the same `requestID` take effect only once, through any server.
     ///
-    /// ```swift
-    /// let library = try cluster.agent(Library.self, key: "city")
-    /// let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"), requestID: "loan-17")
-    /// ```
-    ///
     /// A retry gets the first result. The id has 1 to 255 bytes, and is kept like that of any durable actor's request.
     /// A function that has thrown or was refused keeps no id, so its retry runs.
     ///
@@ -136,11 +131,6 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
 
 extension ActorCluster {
     /// Returns the durable agent with this key, and lets this server run agents of its type, as ``host(_:)`` does.
-    ///
-    /// ```swift
-    /// let library = try cluster.agent(Library.self, key: "city")
-    /// let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"), requestID: "loan-17")
-    /// ```
     ///
     /// All servers reach the same agent under a key of 1 to 255 bytes. Its state is the value of `init()` until a
     /// function changes it. Further calls are cheap, for any key.

@@ -18,11 +18,6 @@ public struct DurableAgentCall<State: RemoteAgentState>: Sendable {
     public var function: any AgentFunction<State> { body.anyFunction }
 
     /// Makes the message, for a ``DurableRef`` or a ``TestTurn``. A ``DurableAgent`` makes its own.
-    ///
-    /// ```swift
-    /// let libraries = try cluster.reference(to: Library.self)
-    /// try await libraries.sendWhenRoom(.to("city", DurableAgentCall(Lend(book: "Emma", reader: "Bob"))))
-    /// ```
     public init<Function: AgentFunction<State>>(_ function: Function, reply: Reply<Function.Output>? = nil) {
         body = TypedCall(function: function, reply: reply)
     }

@@ -18,11 +18,6 @@ public struct RemoteAgent<State: RemoteAgentState>: Behavior {
     private var warnings = FailureWarnings()
 
     /// Makes the behaviour with its initial state.
-    ///
-    /// ```swift
-    /// let library = try cluster.singleton("library") { _ in RemoteAgent(Library()) }
-    /// let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"))
-    /// ```
     public init(_ state: State) { self.state = state }
 
     /// Fails with a `ClusterError` if two functions of `State` have the same name.

@@ -11,10 +11,6 @@ public struct DeclaredError: Sendable {
 
     /// Declares a type under a name of 1 to 255 bytes.
     ///
-    /// ```swift
-    /// public static let declaredErrors = [DeclaredError(SeatTaken.self, as: "seatTaken")]
-    /// ```
-    ///
     /// The name identifies the type in all builds, so keep it when you rename the type.
     public init<Failure: Error & Codable>(_ type: Failure.Type, as name: String) {
         self.type = type

@@ -70,12 +70,6 @@ public struct DurableDirectory: Sendable {
 
     /// The keys of a kind that have state, messages or timers, sorted by their bytes.
     ///
-    /// ```swift
-    /// let directory = cluster.durableActors
-    /// let keys = try await directory.keys(of: "account", prefix: "a")
-    /// let ann = try await directory.actor("ann", of: "account")
-    /// ```
-    ///
     /// Only keys that start with `prefix` are returned. The call reads all keys of the kind. For many keys, use
     /// ``scanKeys(of:prefix:timeout:)``.
     ///
@@ -152,10 +146,6 @@ public struct DurableDirectory: Sendable {
     }
 
     /// Puts a message back at the end of its inbox, or starts its timer again. Repeating the call changes nothing.
-    ///
-    /// ```swift
-    /// for message in try await directory.setAsideMessages() { try await directory.retry(message) }
-    /// ```
     ///
     /// Does nothing if the actor has cancelled or replaced that timer meanwhile, or has deleted itself.
     ///

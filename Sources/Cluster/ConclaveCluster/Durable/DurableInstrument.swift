@@ -24,16 +24,6 @@ public protocol DurableInstrument: Sendable {
 
     /// Runs one turn on the actor's owner. That is before the commit, so a turn that runs again is seen again.
     ///
-    /// ```swift
-    /// struct TurnTimes: DurableInstrument {
-    ///     let record: @Sendable (_ kind: String, Duration) -> Void
-    ///
-    ///     func turn(_ work: DurableWork, _ body: () throws -> Void) throws {
-    ///         record(work.kind, try ContinuousClock().measure(body))
-    ///     }
-    /// }
-    /// ```
-    ///
     /// `body` throws the handler's error, or a `ClusterError` if the state or the message is refused.
     func turn(_ work: DurableWork, _ body: () throws -> Void) throws
 
@@ -62,15 +52,7 @@ extension DurableInstrument {
 
 /// A turn or an attempt, as a ``DurableInstrument`` sees it.
 ///
-/// ```swift
-/// struct TurnTimes: DurableInstrument {
-///     let record: @Sendable (_ kind: String, Duration) -> Void
-///
-///     func turn(_ work: DurableWork, _ body: () throws -> Void) throws {
-///         record(work.kind, try ContinuousClock().measure(body))
-///     }
-/// }
-/// ```
+/// ``DurableInstrument`` has an example.
 public struct DurableWork: Sendable {
     /// The kind of the actor or the job. It has few values, as the label of a metric must.
     public let kind: String

@@ -68,10 +68,6 @@ public struct JobKind<Input: Codable & Sendable, Value: Sendable, Message: Codab
 
     /// Describes a kind of job.
     ///
-    /// ```swift
-    /// nonisolated let charge = JobKind("charge", input: Int.self, outcome: Invoice.Message.charged)
-    /// ```
-    ///
     /// - Parameters:
     ///   - name: 1 to 242 bytes. Never change it.
     ///   - input: the type of a job's arguments.
@@ -133,13 +129,6 @@ public struct JobFailure: Error, Codable, Hashable, Sendable, CustomStringConver
     public let description: String
 
     /// Makes an error with this text.
-    ///
-    /// ```swift
-    /// func ship(order: String, key: String) throws -> Done {
-    ///     if order == "3" { throw JobFailure("no such address") }
-    ///     return Done()
-    /// }
-    /// ```
     public init(_ description: String) { self.description = description }
 }
 
@@ -161,13 +150,6 @@ public struct JobRetry: Error, Hashable, Sendable, CustomStringConvertible {
     public let delay: Duration
 
     /// Makes an error with this text. A delay below 10 ms counts as 10 ms, and one above 30 days as 30 days.
-    ///
-    /// ```swift
-    /// try cluster.run(renewal, options: JobOptions(attempts: 3)) { month, attempt in
-    ///     if month == 7 || month == 4 && attempt.number < 3 { throw JobRetry("declined", after: day * 3) }
-    ///     return Done()
-    /// }
-    /// ```
     public init(_ description: String, after delay: Duration) {
         self.description = description
         self.delay = min(max(delay, .milliseconds(10)), .seconds(30 * 86_400))

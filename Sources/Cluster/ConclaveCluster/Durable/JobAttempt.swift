@@ -35,18 +35,6 @@ public struct JobAttempt: Sendable {
 
     /// Records how far the work has come. The next attempt can continue there, and operators see it as the progress.
     ///
-    /// ```swift
-    /// try cluster.run(importFile, options: options) { path, attempt in
-    ///     var count = try attempt.lastCheckpoint(as: Int.self) ?? 0
-    ///     while case let rows = try await files.rows(of: path, from: count, limit: 1000), !rows.isEmpty {
-    ///         try await database.upsert(rows)
-    ///         count += rows.count
-    ///         try attempt.saveCheckpoint(count)
-    ///     }
-    ///     return count
-    /// }
-    /// ```
-    ///
     /// The call does not wait, so make it as often as you like. The server commits the latest checkpoint at most once
     /// a second, and when the attempt fails or is cancelled. After a crash, the next attempt may get an earlier one.
     ///
@@ -60,18 +48,6 @@ public struct JobAttempt: Sendable {
     }
 
     /// The latest checkpoint of this attempt, or else of an earlier one. Nil before the first.
-    ///
-    /// ```swift
-    /// try cluster.run(importFile, options: options) { path, attempt in
-    ///     var count = try attempt.lastCheckpoint(as: Int.self) ?? 0
-    ///     while case let rows = try await files.rows(of: path, from: count, limit: 1000), !rows.isEmpty {
-    ///         try await database.upsert(rows)
-    ///         count += rows.count
-    ///         try attempt.saveCheckpoint(count)
-    ///     }
-    ///     return count
-    /// }
-    /// ```
     ///
     /// - Throws: `ClusterError`, with `incompatible` if the type cannot read all of it. To start over, use `try?`.
     public func lastCheckpoint<Value: Codable>(as type: Value.Type) throws -> Value? {

@@ -55,23 +55,12 @@ public struct TestTurn<Actor: DurableBehavior, Value: Codable> {
 
     /// Gives an actor with this state a message that has no reply. `key` and `now` are those of the ``Turn``.
     ///
-    /// ```swift
-    /// let timer = try #require(held.timers["hold"])
-    /// let expired = try TestTurn(held.state, key: "a1", at: timer.due, message: timer.message)
-    /// ```
-    ///
     /// - Throws: the handler's own error, or `ClusterError` if the turn's results cannot be stored.
     public init(_ state: Actor, key: String, at now: Date, message: Actor.Message) throws where Value == Never {
         try self.init(running: message, on: state, key: key, at: now)
     }
 
     /// Asks an actor with this state. `key` and `now` are those of the ``Turn``, and `request` makes the message.
-    ///
-    /// ```swift
-    /// let held = try TestTurn(Seat(), key: "a1", at: now) { .hold(guest: "ann", $0) }
-    /// #expect(held.state.guest == "ann")
-    /// #expect(try held.reply == Done())
-    /// ```
     ///
     /// - Throws: the handler's own error, or `ClusterError` if the turn's results cannot be stored.
     public init(_ state: Actor, key: String, at now: Date, asking request: (Reply<Value>) -> Actor.Message) throws {

@@ -13,11 +13,6 @@ public struct TraceHeaders: Hashable, Sendable {
     private var state: String?
 
     /// Reads ``text`` or a bare `traceparent`. With nil, there are no headers.
-    ///
-    /// ```swift
-    /// let headers = TraceHeaders(work.trace)
-    /// print(headers["traceparent"] ?? "not traced")
-    /// ```
     public init(_ text: String? = nil) {
         let parts = (text ?? "").utf8.split(separator: UInt8(ascii: " "), maxSplits: 1)
         parent = parts.first.map { String(decoding: $0, as: UTF8.self) }
@@ -25,11 +20,6 @@ public struct TraceHeaders: Hashable, Sendable {
     }
 
     /// The header `traceparent` or `tracestate`, named in any case. Other headers are not kept.
-    ///
-    /// ```swift
-    /// let headers = TraceHeaders(work.trace)
-    /// print(headers["traceparent"] ?? "not traced")
-    /// ```
     public subscript(name: String) -> String? {
         get { ["traceparent": parent, "tracestate": state][name.lowercased()] ?? nil }
         set {

@@ -87,13 +87,6 @@ public struct DurableRepairs: Sendable {
 
     /// Reads a state. Fields that the stored state lacks have their defaults.
     ///
-    /// ```swift
-    /// let repairs = cluster.durableRepairs
-    /// let order = try await repairs.state("17", of: "order")
-    /// let json = order.json.replacing("lmap", with: "lamp")
-    /// try await repairs.replaceState("17", of: "order", with: json, revision: order.revision, requestID: "ticket-81")
-    /// ```
-    ///
     /// If this server's type would refuse the state or lose one of its fields, the result is the stored form.
     ///
     /// - Throws: see ``DurableRepairs``.
@@ -167,13 +160,6 @@ public struct DurableRepairs: Sendable {
     }
 
     /// Replaces a state, if it still has this revision. Its timers and messages stay.
-    ///
-    /// ```swift
-    /// let repairs = cluster.durableRepairs
-    /// let order = try await repairs.state("17", of: "order")
-    /// let json = order.json.replacing("lmap", with: "lamp")
-    /// try await repairs.replaceState("17", of: "order", with: json, revision: order.revision, requestID: "ticket-81")
-    /// ```
     ///
     /// As in a turn, stored fields that this server's type does not know are kept. If the type cannot read the old
     /// state, nothing of it is kept, and ``Receipt/droppedFields`` names what is lost. With

@@ -79,12 +79,6 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
 
     /// The committed state of a durable actor, for the conditions of `Simulation.always` and `sometimes`.
     ///
-    /// ```swift
-    /// simulation.sometimes("a bill stays unpaid") {
-    ///     try servers.state(of: Subscription.self, key: "ann")?.unpaid == 1
-    /// }
-    /// ```
-    ///
     /// It reads the replica that is furthest ahead, without a message. So the calls of one condition see the same
     /// moment, and a later call never sees an earlier one. A key without state gives the value of `init()`.
     ///
@@ -97,12 +91,6 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     }
 
     /// The committed state of a durable actor whose type is `Sendable`. An unchanged state costs only a lookup.
-    ///
-    /// ```swift
-    /// simulation.sometimes("a bill stays unpaid") {
-    ///     try servers.state(of: Subscription.self, key: "ann")?.unpaid == 1
-    /// }
-    /// ```
     ///
     /// Calls share the decoded value, as those of `ActorCluster.state` do, unless it has a stored instance of a class.
     ///
@@ -161,11 +149,6 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     }
 
     /// Injects random faults from now on, and returns at once. All have healed after `duration`, at most a day.
-    ///
-    /// ```swift
-    /// let servers = try SimulatedActorCluster(simulation, servers: 3) { try Bank($0) }
-    /// servers.injectFaults(for: .seconds(20))
-    /// ```
     ///
     /// Servers crash, lose power, pause and stop gracefully. Disks are slow, hung or full, and a minority of the logs
     /// is damaged. Clocks drift. Links are cut, thin or lossy. Most faults hit the leader or a server with a singleton,
@@ -226,12 +209,6 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     }
 
     /// Restarts a server from its disk, unless it is already running.
-    ///
-    /// ```swift
-    /// servers.kill(NodeID(2))
-    /// try simulation.advance(by: .seconds(10))
-    /// try servers.restart(NodeID(2))
-    /// ```
     ///
     /// - Throws: any error from starting the server.
     public func restart(_ server: NodeID) throws { try actorHost(server).server?.restart() }
@@ -294,12 +271,6 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     }
 
     /// Repairs all links.
-    ///
-    /// ```swift
-    /// servers.partition([NodeID(1)])
-    /// try simulation.advance(by: .seconds(10))
-    /// servers.heal()
-    /// ```
     public func heal() {
         site.simulation.world.recordFault("the network heals")
         for network in world.networks { network.healLinks() }

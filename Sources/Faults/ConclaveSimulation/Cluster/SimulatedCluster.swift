@@ -334,11 +334,6 @@ extension SimulatedCluster {
     }
 
     /// Discards all traffic to and from a node.
-    ///
-    /// ```swift
-    /// let leader = try #require(cluster.status(of: cluster.nodes[0])?.leader)
-    /// cluster.isolate(leader)
-    /// ```
     public func isolate(_ node: NodeID) {
         site.simulation.world.recordFault("a partition cuts off node-\(node.rawValue)")
         for other in nodes where other != node {
@@ -357,12 +352,6 @@ extension SimulatedCluster {
     }
 
     /// Repairs all links.
-    ///
-    /// ```swift
-    /// cluster.cut(from: NodeID(1), to: NodeID(2))
-    /// try simulation.advance(by: .seconds(10))
-    /// cluster.heal()
-    /// ```
     public func heal() {
         site.simulation.world.recordFault("the network heals")
         site.network.healLinks()
@@ -391,11 +380,6 @@ extension SimulatedCluster {
     }
 
     /// Restarts a node from its disk, unless it is already running.
-    ///
-    /// ```swift
-    /// cluster.cutPower(node)
-    /// try cluster.restart(node)
-    /// ```
     ///
     /// - Throws: any error from starting the node.
     public func restart(_ node: NodeID) throws { try member(node).restart() }

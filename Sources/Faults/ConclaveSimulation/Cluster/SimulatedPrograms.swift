@@ -6,9 +6,6 @@ public struct SimulatedPrograms<Program: Sendable>: Sendable {
 
     /// What the program returned at the node's last start; nil while the node is down.
     ///
-    /// ```swift
-    /// let clients = try cluster.startProgram { node, system in try RaftClient([node], in: system) }
-    /// let grant = try simulation.run { try await clients.program(on: NodeID(1))?.query("printer") }
-    /// ```
+    /// `SimulatedCluster.startProgram` has an example.
     public func program(on node: NodeID) -> Program? { find(node) }
 }

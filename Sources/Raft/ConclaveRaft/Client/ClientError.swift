@@ -50,34 +50,14 @@ public struct NotDone: Error, Hashable, Sendable {
 
 /// The outcome is unknown: the command may or may not be applied, now or later, but at most once.
 ///
-/// ```swift
-/// do {
-///     print(try await client.submit(command))
-/// } catch is NotDone {
-///     print("not applied, so it is safe to submit the command again")
-/// } catch is OutcomeUnknown {
-///     print("perhaps applied, so a second submit could apply it twice")
-/// } catch is AnswerLost {
-///     print("applied")
-/// }
-/// ```
+/// ``NotDone`` has an example.
 public struct OutcomeUnknown: Error, Hashable, Sendable {
     package init() {}
 }
 
 /// The command was applied once, but its response is lost: it was too large to cache for a retry, or cannot be decoded.
 ///
-/// ```swift
-/// do {
-///     print(try await client.submit(command))
-/// } catch is NotDone {
-///     print("not applied, so it is safe to submit the command again")
-/// } catch is OutcomeUnknown {
-///     print("perhaps applied, so a second submit could apply it twice")
-/// } catch is AnswerLost {
-///     print("applied")
-/// }
-/// ```
+/// ``NotDone`` has an example.
 public struct AnswerLost: Error, Hashable, Sendable {}
 
 // `ChangeRefused` is no such proof: it may follow an unanswered attempt, or a change of the leader.

@@ -24,11 +24,6 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
 
     /// Starts a client that reaches the cluster through these nodes.
     ///
-    /// ```swift
-    /// let client = try RaftClient([node], in: system)
-    /// let total = try await client.submit(Scores.Command(player: "ada", points: 3))
-    /// ```
-    ///
     /// - Parameters:
     ///   - nodes: at least one. If a node knows no leader or does not answer, the next one is used.
     ///   - system: the actor system for the client's actor, for example that of the first node.

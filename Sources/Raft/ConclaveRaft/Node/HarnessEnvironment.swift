@@ -57,25 +57,10 @@ public struct HarnessEnvironment: Hashable, Sendable {
 
     /// Reads this process's environment variables. Returns nil if no harness has started the process.
     ///
-    /// ```swift
-    /// guard let server = try HarnessEnvironment.current() else { return print("run this in a ProcessCluster") }
-    /// let cluster = try await ActorCluster(ActorClusterOptions(server), in: system)
-    /// ```
-    ///
     /// - Throws: an error that names a variable that is missing or invalid.
     public static func current() throws -> HarnessEnvironment? { try read(CurrentProcess.environmentVariable) }
 
     /// The options of a founder, with its routes. The node also reports its role to the harness, on standard error.
-    ///
-    /// ```swift
-    /// let node = try RaftNode(
-    ///     server.raftOptions(cluster: "locks"),
-    ///     machine: Locks(),
-    ///     storage: .directory(server.directory),
-    ///     transport: server.transport(),
-    ///     in: system
-    /// )
-    /// ```
     ///
     /// The node keeps a short log, so that it takes and sends snapshots within a short test.
     public func raftOptions(cluster: String) -> RaftNodeOptions {
@@ -87,16 +72,6 @@ public struct HarnessEnvironment: Hashable, Sendable {
     }
 
     /// Opens the server's port for the others.
-    ///
-    /// ```swift
-    /// let node = try RaftNode(
-    ///     server.raftOptions(cluster: "locks"),
-    ///     machine: Locks(),
-    ///     storage: .directory(server.directory),
-    ///     transport: server.transport(),
-    ///     in: system
-    /// )
-    /// ```
     ///
     /// - Throws: `RaftPortTaken`.
     public func transport(secret: Secret? = nil) throws -> RaftTransport {

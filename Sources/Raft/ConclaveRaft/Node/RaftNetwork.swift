@@ -48,21 +48,9 @@ public final class RaftNetwork: Sendable {
     }
 
     /// Drops all messages from `from` to `to` until `heal`.
-    ///
-    /// ```swift
-    /// network.isolate(node.status.id)
-    /// network.cut(from: NodeID(2), to: NodeID(3))
-    /// network.heal()  // ends both faults
-    /// ```
     public func cut(from: NodeID, to: NodeID) { state.withLock { _ = $0.cut.insert(Link(from: from, to: to)) } }
 
     /// Repairs all links.
-    ///
-    /// ```swift
-    /// network.isolate(node.status.id)
-    /// network.cut(from: NodeID(2), to: NodeID(3))
-    /// network.heal()  // ends both faults
-    /// ```
     public func heal() { state.withLock { $0.cut = [] } }
 
     /// Calls `filter` for each message that would arrive. If it returns false, the message is dropped.

@@ -2,15 +2,7 @@ package import ConclaveRaftLog
 
 /// The storage of a node's log and snapshots.
 ///
-/// ```swift
-/// let node = try RaftNode(
-///     RaftNodeOptions(cluster: "locks", id: id, members: [NodeID(1), NodeID(2), NodeID(3)]),
-///     machine: Locks(),
-///     storage: .directory("locks-\(id)"),
-///     transport: transport,
-///     in: system
-/// )
-/// ```
+/// ``RaftNode`` has an example.
 public struct RaftStorage: Sendable {
     private enum Place: Sendable {
         case directory(String)
@@ -29,24 +21,12 @@ public struct RaftStorage: Sendable {
 
     /// A directory exclusive to this node, created if missing, where entries are synced before acknowledgement.
     ///
-    /// ```swift
-    /// let node = try RaftNode(
-    ///     RaftNodeOptions(cluster: "locks", id: id, members: [NodeID(1), NodeID(2), NodeID(3)]),
-    ///     machine: Locks(),
-    ///     storage: .directory("locks-\(id)"),
-    ///     transport: transport,
-    ///     in: system
-    /// )
-    /// ```
+    /// ``RaftNode`` has an example.
     public static func directory(_ path: String) -> RaftStorage { RaftStorage(place: .directory(path)) }
 
     /// In-memory storage, for tests. A node that is restarted with the same value keeps its data.
     ///
-    /// ```swift
-    /// let network = RaftNetwork()  // one for all nodes
-    /// let transport = RaftTransport.inMemory(network)
-    /// let node = try RaftNode(options, machine: Scores(), storage: .memory(), transport: transport, in: system)
-    /// ```
+    /// `RaftTransport.inMemory` has an example.
     public static func memory() -> RaftStorage { memory(MemoryDisk()) }
 
     package static func memory(_ disk: MemoryDisk) -> RaftStorage { RaftStorage(place: .memory(disk)) }

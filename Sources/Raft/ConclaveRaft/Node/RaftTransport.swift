@@ -26,11 +26,6 @@ public struct RaftTransport: Sendable {
 
     /// TCP on 127.0.0.1.
     ///
-    /// ```swift
-    /// let port = try RaftPort(7101)
-    /// let transport = RaftTransport.tcp(port, peers: [NodeID(2): 7102, NodeID(3): 7103])
-    /// ```
-    ///
     /// - Parameters:
     ///   - port: the port on which this node listens.
     ///   - peers: the ports of the other founders; may include this node's own. Empty for a node that joins: the
@@ -74,10 +69,7 @@ public struct RaftTransport: Sendable {
 /// A port where a node listens for other nodes. It is opened immediately, so that its number can be passed to the other
 /// nodes before any node starts. The port is free again when the node has stopped and this value is released.
 ///
-/// ```swift
-/// let port = try RaftPort(7101)
-/// let transport = RaftTransport.tcp(port, peers: [NodeID(2): 7102, NodeID(3): 7103])
-/// ```
+/// ``RaftTransport`` has an example.
 public struct RaftPort: Sendable {
     package let socket: Socket
     /// Has the port that the kernel chose.
@@ -85,10 +77,7 @@ public struct RaftPort: Sendable {
 
     /// Listens on 127.0.0.1.
     ///
-    /// ```swift
-    /// let port = try RaftPort(7101)
-    /// let transport = RaftTransport.tcp(port, peers: [NodeID(2): 7102, NodeID(3): 7103])
-    /// ```
+    /// ``RaftTransport`` has an example.
     ///
     /// - Parameter number: 0 selects a free port.
     /// - Throws: `RaftPortTaken`.
@@ -96,11 +85,7 @@ public struct RaftPort: Sendable {
 
     /// Listens on an address of this machine.
     ///
-    /// ```swift
-    /// let secret = Secret(try Data(contentsOf: URL(filePath: "cluster-secret")))
-    /// let port = try RaftPort(on: HostAddress("0.0.0.0:7101"))
-    /// try await serveLocks(id, over: .tcp(port, addresses: addresses, secret: secret))
-    /// ```
+    /// `RaftTransport.tcp` has an example.
     ///
     /// - Parameter address: `0.0.0.0:7101` listens on all IPv4 addresses, even if they change, and `[::]:7101` on all
     ///   IPv6 addresses. A name must already point to this machine. It is looked up once, which blocks the caller.

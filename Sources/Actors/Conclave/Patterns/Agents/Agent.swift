@@ -18,12 +18,6 @@ public struct Agent<State: Sendable>: Sendable {
     private let system: ActorSystem
 
     /// Makes an agent under the root of `system`, or one that has already ended if the system is shut down.
-    ///
-    /// ```swift
-    /// let visits = Agent(0, in: system)
-    /// visits.send { $0 += 1 }
-    /// print(try await visits.get())  // 1
-    /// ```
     @inlinable
     public init(_ state: State, in system: ActorSystem, onError mode: AgentErrorMode<State> = .fail) {
         let recipe = AgentRecipe(state, AgentRules(onError: mode), restart: .temporary, AgentLoop())
@@ -54,13 +48,6 @@ public struct Agent<State: Sendable>: Sendable {
     }
 
     /// Makes an agent with a validator, an error handler or other rules.
-    ///
-    /// ```swift
-    /// var rules = AgentRules<Int>()
-    /// rules.validator = { count in if count < 0 { throw OutOfNotes() } }
-    /// rules.onError = .continue { error, _ in print("refused: \(error)") }
-    /// let notes = try Agent(2, in: system, name: "notes", rules: rules)
-    /// ```
     ///
     /// - Parameters:
     ///   - state: the initial state, which the validator must accept.
@@ -133,12 +120,6 @@ extension SpawnOptions {
 
 extension Agent {
     /// Runs `action`, which must not block, on the state, using one of the system's workers.
-    ///
-    /// ```swift
-    /// let visits = Agent(0, in: system)
-    /// visits.send { $0 += 1 }
-    /// print(try await visits.get())  // 1
-    /// ```
     @inlinable
     public func send(_ action: consuming @escaping @Sendable (inout State) -> Void) {
         submit(.run(consume action))  // without `consume`, the function is retained and released
@@ -237,12 +218,6 @@ extension Agent {
 
     /// The state after everything that this sender has sent so far.
     ///
-    /// ```swift
-    /// let visits = Agent(0, in: system)
-    /// visits.send { $0 += 1 }
-    /// print(try await visits.get())  // 1
-    /// ```
-    ///
     /// - Throws: `AskError`, like `ActorRef.ask`. `AgentError.failed` if the agent has failed.
     public func get(timeout: Duration = .seconds(5)) async throws -> State {
         try await request(.get, timeout: timeout)
@@ -319,11 +294,6 @@ extension Registry {
     }
 
     /// Returns the agent with this name, or nil if no agent has it or the type of its state differs.
-    ///
-    /// ```swift
-    /// try system.registry.register("visits", visits)
-    /// system.registry.agent("visits", of: Int.self)?.send { $0 += 1 }
-    /// ```
     public func agent<State>(_ name: String, of state: State.Type = State.self) -> Agent<State>? {
         visibleEntry(name)?.agent as? Agent<State>
     }
@@ -356,11 +326,6 @@ extension Agent {
     public func stop() { if !ThreadState.current.isDiscarding { ref?.cell.orderEnd(isFinal: true) } }
 
     /// Waits until the agent has ended and returns the reason.
-    ///
-    /// ```swift
-    /// stock.stop()
-    /// _ = try await stock.terminated()
-    /// ```
     ///
     /// - Throws: `CancellationError` as soon as the calling task is cancelled.
     public func terminated() async throws(CancellationError) -> ExitReason {

@@ -28,15 +28,6 @@ extension ActorSystem {
 
     /// Calls `handler` for each future event, on the thread where the event occurs. The handler must be short and must
     /// not block.
-    ///
-    /// ```swift
-    /// system.onEvent { event in
-    ///     switch event {
-    ///     case .restartIntensityExceeded(let path, let child): logger.critical("\(path) gave up over \(child)")
-    ///     default: break
-    ///     }
-    /// }
-    /// ```
     public func onEvent(_ handler: @escaping @Sendable (SystemEvent) -> Void) { events.observe(handler) }
 
     /// Publishes an event. Further events caused by its subscribers are only counted, to prevent an endless loop.

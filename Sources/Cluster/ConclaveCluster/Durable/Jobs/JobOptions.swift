@@ -50,10 +50,6 @@ public struct JobOptions: Sendable {
     public var countsEachHungAttempt = false
 
     /// Makes options. `ActorCluster.run` checks them.
-    ///
-    /// ```swift
-    /// let options = JobOptions(limit: 2, timeout: .seconds(60), checkpointRestartsTimeout: true)
-    /// ```
     public init(
         limit: Int = 16,
         timeout: Duration = .seconds(30),
@@ -75,11 +71,6 @@ public struct JobOptions: Sendable {
     }
 
     /// Makes options with a rate.
-    ///
-    /// ```swift
-    /// let options = JobOptions(rate: JobRate(10, per: .seconds(1)))
-    /// try cluster.run(Charge.self, options: options) { job, attempt in try await charge(job.cents, attempt.key) }
-    /// ```
     public init(rate: JobRate, limit: Int = 16, timeout: Duration = .seconds(30), attempts: Int? = nil) {
         self.init(limit: limit, timeout: timeout, attempts: attempts)
         self.rate = rate

@@ -16,11 +16,6 @@ public struct JobRate: Hashable, Sendable {
     public let period: Duration
 
     /// Makes a rate. `ActorCluster.run` checks it.
-    ///
-    /// ```swift
-    /// let options = JobOptions(rate: JobRate(10, per: .seconds(1)))
-    /// try cluster.run(Charge.self, options: options) { job, attempt in try await charge(job.cents, attempt.key) }
-    /// ```
     public init(_ starts: Int, per period: Duration) {
         self.starts = starts
         self.period = period

@@ -19,15 +19,6 @@ extension Turn {
 
     /// Starts a job of this kind, as ``start(_:)`` does.
     ///
-    /// ```swift
-    /// mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
-    ///     switch message {
-    ///     case .pay(let cents): try turn.start(charge, with: cents)
-    ///     case .charged(let outcome): self.outcome = outcome
-    ///     }
-    /// }
-    /// ```
-    ///
     /// - Throws: the errors of ``start(_:)``.
     @discardableResult
     public mutating func start<Input, Value>(_ kind: JobKind<Input, Value, Actor.Message>, with input: Input) throws

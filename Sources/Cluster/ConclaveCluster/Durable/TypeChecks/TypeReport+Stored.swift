@@ -5,11 +5,6 @@ import ConclaveRaft
 extension TypeReport {
     /// Decodes all states, stored messages and jobs of a backup, or of a server's directory, as this build would.
     ///
-    /// ```swift
-    /// let report = try TypeReport(checking: [Order.self, Stock.self], jobs: [Charge.self], against: backup)
-    /// #expect(report.problems.isEmpty)
-    /// ```
-    ///
     /// The data may be of any release. The call changes nothing, takes no lock and opens no port. It blocks, needs the
     /// memory of a server, and runs your `Codable` code on the caller's thread. It runs no handler.
     ///

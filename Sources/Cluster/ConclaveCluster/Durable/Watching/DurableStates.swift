@@ -66,12 +66,7 @@ extension ActorCluster {
 
 /// The committed states of one durable actor: see ``ActorCluster/states(of:key:)``.
 ///
-/// ```swift
-/// for try await order in cluster.states(of: Order.self, key: "17") {
-///     steps.append(order.step)
-///     if order.isFinished { break }
-/// }
-/// ```
+/// `ActorCluster.states` has an example.
 ///
 /// - The first state includes every turn that was committed before the iteration began. A key without state gives the
 ///   value of `init()`, also after a deletion.

@@ -64,11 +64,7 @@ extension DurableDirectory.Entry: Sendable where State: Sendable {}
 
 /// One pass over the keys of a kind: see ``DurableDirectory/scan(_:prefix:timeout:)``.
 ///
-/// ```swift
-/// for try await account in directory.scan(Account.self) where account.state.balance > 10 {
-///     rich.append(account.key)
-/// }
-/// ```
+/// `DurableDirectory.scan` has an example.
 ///
 /// - A key that exists during the whole scan arrives once. A key that is created or deleted meanwhile arrives at most
 ///   once. The order is not that of the keys.

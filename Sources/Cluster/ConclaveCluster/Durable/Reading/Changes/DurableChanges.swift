@@ -56,17 +56,6 @@ public struct DurableChanges<Actor: DurableBehavior>: AsyncSequence, Sendable {
     }
 
     /// Up to 1,000 changes of distinct keys. It ends early with the state that reaches 1 MiB.
-    ///
-    /// ```swift
-    /// var unpaid: [String: Order] = [:]
-    /// for try await page in cluster.changes(of: Order.self, after: nil) {
-    ///     for change in page.changes {
-    ///         let order = try change.state
-    ///         unpaid[change.key] = order?.step == .charging ? order : nil
-    ///     }
-    ///     if page.isCurrent { show(unpaid) }
-    /// }
-    /// ```
     public struct Page: Sendable {
         /// The oldest first.
         public let changes: [Change]
