@@ -377,13 +377,7 @@ let package = Package(
         .executableTarget(name: "CrowdLoad", dependencies: ["ConclaveInspector"], path: "Tests/Programs/CrowdLoad"),
         .executableTarget(name: "FailingLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/FailingLoad"),
         .executableTarget(name: "OrderLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/OrderLoad"),
-        .executableTarget(
-            name: "ColdLoad",
-            dependencies: ["ConclaveCluster"],
-            path: "Tests/Programs/ColdLoad",
-            // `Scripts/bench/cold-orders` also builds this program with release 0.5.0.
-            swiftSettings: [.define("HAS_MIGRATION")]
-        ),
+        .executableTarget(name: "ColdLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/ColdLoad"),
         .executableTarget(
             name: "SocketLoad",
             dependencies: ["Conclave", "ConclaveNet", "SocketTestSupport"],

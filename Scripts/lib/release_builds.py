@@ -13,6 +13,7 @@ from server import Server
 
 COMMITS = {"0.1.0": "24722d5", "0.2.0": "714f3e8", "0.3.0": "0a85742", "0.4.0": "c386541", "0.5.0": "50a9e24",
            "0.6.0": "54a15e4a", "0.7.0": "dc7995fe", "0.8.0": "7736440e"}
+LAST_RELEASE = list(COMMITS)[-1]
 
 
 def sources(release: str) -> Path:

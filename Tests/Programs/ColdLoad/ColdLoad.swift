@@ -1,4 +1,4 @@
-// One step of `Scripts/bench/cold-orders`, which explains the rows. It must also compile with release 0.5.0.
+// One step of `Scripts/bench/cold-orders`, which explains the rows. It must also compile with the last release.
 
 import ConclaveCluster
 import Foundation
@@ -105,15 +105,11 @@ struct ColdLoad {
     }
 
     private func migrate() async throws -> [String: Double] {
-        #if HAS_MIGRATION
-            let migration = try await cluster.migrate(Order.self, timeout: patience)
-            guard migration.migratedCount == orderCount else { throw Failure(description: "\(migration)") }
-            // Otherwise the shutdown abandons the snapshot, and each restart takes it again.
-            try await awaitSnapshot()
-            return [:]
-        #else
-            throw Failure(description: "this build has no migration")
-        #endif
+        let migration = try await cluster.migrate(Order.self, timeout: patience)
+        guard migration.migratedCount == orderCount else { throw Failure(description: "\(migration)") }
+        // Otherwise the shutdown abandons the snapshot, and each restart takes it again.
+        try await awaitSnapshot()
+        return [:]
     }
 
     /// Returns the usage when a turn and a query of each index have their answers.

@@ -1,4 +1,4 @@
-// The server that `Scripts/bench/unread` measures. It must also build with release 0.6.0.
+// The server that `Scripts/bench/unread` measures. It must also build with the last release.
 
 import Conclave
 import ConclaveNet

@@ -1,4 +1,4 @@
-// Measures `Simulation.explore` for Scripts/bench/seeds. It must also compile with release 0.5.0.
+// Measures `Simulation.explore` for Scripts/bench/seeds. It must also compile with the last release.
 
 import ConclaveCluster
 import ConclaveSimulation
