@@ -36,7 +36,6 @@ class CheckTests(unittest.TestCase):
         for name in ("check", "lib/steps.sh", "lib/partial-package.sh"):
             shutil.copy(SCRIPTS / name, self.root / "Scripts" / name)
         (self.root / "Scripts/lib/whole-modules.sh").write_text(FAKES)
-        (self.root / "Scripts/lib/release_builds.py").write_text('COMMITS = {"1.0.0": "a", "1.1.0": "b"}')
         (self.root / ".gitignore").write_text(".build-*/\n/ran\n*.fake\n")
         self.git("init")
         self.commit()
@@ -98,9 +97,13 @@ class CheckTests(unittest.TestCase):
             self.assertNotIn(group, steps)
             self.assertGreater(len(self.check("--only", group, "--list")), 1)
 
-    def test_each_release_has_a_rolling_upgrade(self) -> None:
+    def test_the_last_release_has_its_rolling_upgrades(self) -> None:
         steps = self.check("--only", "upgrades", "--list")
-        self.assertEqual(steps[:2], ["rolling upgrade from 1.0.0", "rolling upgrade from 1.1.0"])
+        releases = [folder.name for folder in SCRIPTS.parent.glob("Tests/Releases/[0-9]*")]
+        last = max(releases, key=lambda name: [int(number) for number in name.split(".")])
+        for step in (f"rolling upgrade from {last}", f"rolling upgrade from {last} with reused ids",
+                     f"rolling upgrade of durable actors from {last}", f"rolling upgrades and rollbacks with {last}"):
+            self.assertIn(step, steps)
 
     def test_a_wrong_choice_runs_nothing(self) -> None:
         for words in (["--only", "link"], ["--from", "tests"], ["--status"]):
