@@ -39,7 +39,7 @@ struct Benchmark: Sendable {
     static let all: [Benchmark] = [
         pingPong, pingPong100, oneToOne, eightToOne, ring, spawnStop, stopAsync, idleMemory, big, skynet, askFromTask,
         askFromExecutor, askFromActor, askFromThread, askFromMany, askAsync, askChain, askKeyed, poolAsync,
-        askFlooded, callSwiftActor, agentSend, channel, parallelSum, instrumented,
+        askFlooded, callSwiftActor, agentSend, channel, selectKept, selectInline, sendToKeys, parallelSum, instrumented,
     ]
 }
 
