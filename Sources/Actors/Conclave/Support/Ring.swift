@@ -15,9 +15,10 @@ package struct Ring<Element> {
     @inlinable package var isEmpty: Bool { count == 0 }
     @inlinable package var first: Element? { isEmpty ? nil : slots[head] }
 
+    /// - Parameter expectedCount: how many elements to make space for, if the array must grow.
     @inlinable
-    package mutating func append(_ element: Element) {
-        if count == slots.count { grow() }
+    package mutating func append(_ element: Element, expecting expectedCount: Int = 0) {
+        if count == slots.count { grow(toHold: expectedCount) }
         slots[(head + count) & (slots.count - 1)] = element
         count += 1
     }
@@ -39,8 +40,10 @@ package struct Ring<Element> {
     }
 
     @inlinable @inline(never)
-    mutating func grow() {
-        var larger = [Element?](repeating: nil, count: max(4, 2 * count))
+    mutating func grow(toHold expectedCount: Int) {
+        var length = max(4, 2 * count)
+        while length < expectedCount { length *= 2 }
+        var larger = [Element?](repeating: nil, count: length)
         for offset in 0..<count { larger[offset] = self[offset] }
         slots = larger
         head = 0

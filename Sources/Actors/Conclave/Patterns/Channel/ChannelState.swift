@@ -15,6 +15,8 @@ struct ChannelState<Element, Sender, Receiver> {
     @usableFromInline var senders: WaitingLine<(value: Element, sender: Sender)> = WaitingLine()
     @usableFromInline var receivers: WaitingLine<Receiver> = WaitingLine()
     @usableFromInline var isClosed = false
+    /// How many values last moved to the front, up to 256. The next ones probably need as much space.
+    @usableFromInline var lastMoveCount = 0
     /// The highest turn in which a fair `select` has served this channel; 0 if none has.
     @usableFromInline var lastTurn: UInt64 = 0
 
@@ -50,7 +52,7 @@ struct ChannelState<Element, Sender, Receiver> {
         if isClosed { return .closed(value) }
         if let receiver = receivers.popFirst() { return .hand(value, to: receiver) }
         if count < capacity {
-            buffer.append(value)
+            buffer.append(value, expecting: lastMoveCount)
             return .stored
         }
         return .full(value)
@@ -75,7 +77,10 @@ struct ChannelState<Element, Sender, Receiver> {
 
     @inlinable
     mutating func receive(through front: inout Ring<Element>) -> ReceiveAction {
-        if front.isEmpty { swap(&front, &buffer) }
+        if front.isEmpty {
+            lastMoveCount = min(buffer.count, 256)
+            swap(&front, &buffer)
+        }
         defer { frontCount = front.count }
         if let value = front.popFirst() {
             guard let waiting = senders.popFirst() else { return .take(value, resume: nil) }

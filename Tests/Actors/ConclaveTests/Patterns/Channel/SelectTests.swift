@@ -40,24 +40,34 @@ import Testing
         }
     }
 
+    /// Acts as if its value arrived just after it was read.
+    private final class LateCase: SelectedChannel<Int>, @unchecked Sendable {
+        // SAFETY: constant.
+        private let original: SelectedChannel<Int>
+
+        init(_ channel: Channel<Int>, reads: Counter) {
+            original = ChannelCase<Int, Int>(channel, { $0 }, end: nil)
+            super.init(
+                receiveAtOnce: { _, _, _ in nil },
+                isReady: { _ in
+                    reads.up()
+                    return reads.value > 1
+                },
+                favorsRetry: { _ in false }
+            )
+        }
+
+        override func join(_ selection: Selection<Int>, turn: UInt64?) -> () -> Void {
+            original.join(selection, turn: turn)
+        }
+    }
+
     @Test("select searches once for a value that has arrived on an earlier channel")
     func lateValue() async throws {
         let channels = (0..<20).map { _ in Channel<Int>(capacity: 1) }
         for (number, channel) in channels.enumerated() { #expect(channel.trySend(number)) }
         let reads = Counter()
-        // Acts as if its value arrived just after it was read.
-        let late = SelectCase<Int>.receive(
-            from: channels[0],
-            { $0 },
-            end: nil,
-            atOnce: { _, _ in nil },
-            isReady: {
-                reads.up()
-                return reads.value > 1
-            },
-            favorsRetry: { false }
-        )
-        var cases = [late]
+        var cases = [SelectCase<Int>(LateCase(channels[0], reads: reads))]
         for channel in channels.dropFirst() { cases.append(.receive(from: channel) { $0 }) }
         #expect(try await select(cases) == 0)
         #expect(reads.value == 2)
