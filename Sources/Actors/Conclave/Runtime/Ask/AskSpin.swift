@@ -31,33 +31,47 @@ struct AskSpin {
 }
 
 // Never inlined: the task may resume on another thread, and the compiler must not reuse this thread's state.
-extension AwaitedAsk {
-    /// Whether the reply may come within `AskSpin.limit`, and the calling task may keep its thread until then.
+extension ActorCell {
+    /// Whether this actor may answer within `AskSpin.limit`, and the calling task may keep its thread until then.
     @inline(never)
     func maySpin(at now: UInt64) -> Bool {
         let thread = ThreadState.current
         // The task has lent its thread for the time of a batch, and must now be suspended.
         if thread.pointee.loans.series.isOver { return false }
         // Relaxed: hints. A sleeping worker takes longer to wake up than the limit.
-        guard thread.pointee.worker == nil, withAsked({ $0.usesFastPath.load(ordering: .relaxed) }),
-            system._withUnsafeGuaranteedRef({ $0.hasAwakeWorker }), ActorSystem.processorCount > 1
+        guard thread.pointee.worker == nil, owningSystem._withUnsafeGuaranteedRef({ $0.hasAwakeWorker }),
+            ActorSystem.processorCount > 1
         else { return false }
         var spin = thread.pointee.askSpin
         defer { thread.pointee.askSpin = spin }
         return spin.allowsSpin(at: now)
     }
 
+    /// Waits for this actor's answer on the calling thread, if `maySpin` allows it.
+    @inline(never)
+    func spinBriefly(until isAnswered: () -> Bool) {
+        let start = now
+        if maySpin(at: start) { _ = AskSpin.spin(since: start, until: isAnswered) }
+    }
+}
+
+extension AwaitedAsk {
     /// Returns false if the ask is not concluded in time.
     @inline(never)
-    func spin(since start: UInt64) -> Bool {
+    func spin(since start: UInt64) -> Bool { AskSpin.spin(since: start) { isConcluded } }
+}
+
+extension AskSpin {
+    @inline(__always)
+    fileprivate static func spin(since start: UInt64, until isAnswered: () -> Bool) -> Bool {
         var checks = 0
-        while !isConcluded {
+        while !isAnswered() {
             checks += 1
-            if checks % 8 == 0, MonotonicClock.now &- start > AskSpin.limit { break }
+            if checks % 8 == 0, MonotonicClock.now &- start > limit { break }
             conclave_cpu_relax()
         }
         let thread = ThreadState.current
-        let hasPaid = isConcluded
+        let hasPaid = isAnswered()
         var spin = thread.pointee.askSpin
         spin.record(hasPaid: hasPaid)
         thread.pointee.askSpin = spin

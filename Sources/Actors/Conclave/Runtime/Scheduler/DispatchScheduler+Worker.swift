@@ -103,13 +103,8 @@ extension DispatchScheduler {
 
     /// Moves work from the shared queue and the poller to the end of this worker's queue.
     private func admitWaiting(_ worker: WorkerPointer) {
-        var count: UInt32 = 0
-        while count < Self.sharedQueueInterval, worker.pointee.runQueue.hasCapacity, let item = takeShared() {
-            worker.push(item)
-            count += 1
-        }
         // A worker that parked meanwhile may have missed an item that was between the two queues.
-        if count > 0 { notifyOfWork() }
+        if moveShared(to: worker, limit: Int(Self.sharedQueueInterval)) > 0 { notifyOfWork() }
         if hasPoller.load(ordering: .relaxed) { lookForEvents(worker) }
     }
 
@@ -138,7 +133,7 @@ extension DispatchScheduler {
                 return item
             }
             nextSlotRuns = 0
-            return worker.takeQueued() ?? takeShared()
+            return worker.takeQueued() ?? (isFlooded ? nil : takeShared())
         }
         nextSlotRuns = 0
         return worker.takeOldest() ?? worker.takeNext() ?? takeShared()
@@ -153,6 +148,7 @@ extension DispatchScheduler {
         if let time = lastSteal.take() {
             while MonotonicClock.now < time + Self.stealInterval { conclave_cpu_relax() }
         }
+        if isFlooded, let item = takeSharedAfterPause(worker) { return item }
         for _ in 0..<Self.searchRounds {
             if let item = takeShared() { return item }
             if let item = steal(worker) {

@@ -39,7 +39,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     private let sharedLock = SpinLock()
     @exclusivity(unchecked) private var shared = Ring<WorkItem>()
-    /// A hint that lets a worker skip the lock if the queue is empty.
+    /// A hint that lets a worker skip the lock if the queue is empty. Relaxed: it changes under `sharedLock`.
     private let sharedCount = Atomic<Int>(0)
 
     /// The workers of `workerSlots`, readable without the lock.
@@ -50,6 +50,8 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     let workerCount: Int
     /// A copy of `workerStates.awake`, as a hint for the fast path.
     let awake = Atomic<Int>(0)
+    /// See `isFlooded`.
+    let floodFlag = Atomic<Bool>(false)
     /// Each search writes `searching`, while busy workers read the fields above.
     private let padding = CacheLine.Padding()
     /// The number of workers that search for work. While it is above 0, no other worker needs waking.
@@ -107,7 +109,11 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     // MARK: Scheduling
 
-    package func schedule(_ runnable: RunnableCell) { schedule(WorkItem(runnable.header)) }
+    package func schedule(_ runnable: RunnableCell) {
+        let item = WorkItem(runnable.header)
+        recordWake(of: item)
+        schedule(item)
+    }
 
     package func schedule(_ job: RunnableJob) {
         let item = WorkItem(job.job)
@@ -126,7 +132,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     func inject(_ item: WorkItem) {
         sharedLock.lock()
         shared.append(item)
-        sharedCount.add(1, ordering: .relaxed)
+        sharedCount.store(shared.count, ordering: .relaxed)
         sharedLock.unlock()
     }
 
@@ -146,15 +152,31 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     }
 
     /// Relaxed: a hint.
-    var hasSharedWork: Bool { sharedCount.load(ordering: .relaxed) > 0 }
+    var sharedLength: Int { sharedCount.load(ordering: .relaxed) }
+
+    var hasSharedWork: Bool { sharedLength > 0 }
 
     func takeShared() -> WorkItem? {
         guard hasSharedWork else { return nil }
         sharedLock.lock()
         defer { sharedLock.unlock() }
         guard let first = shared.popFirst() else { return nil }
-        sharedCount.subtract(1, ordering: .relaxed)
+        sharedCount.store(shared.count, ordering: .relaxed)
         return first
+    }
+
+    /// Moves the oldest shared items to the calling worker's run queue, and returns their number. Wakes no worker.
+    func moveShared(to worker: WorkerPointer, limit: Int) -> Int {
+        guard hasSharedWork else { return 0 }
+        sharedLock.lock()
+        defer { sharedLock.unlock() }
+        var count = 0
+        while count < limit, let item = shared.first, worker.pointee.runQueue.push(item) {
+            _ = shared.popFirst()
+            count += 1
+        }
+        sharedCount.store(shared.count, ordering: .relaxed)
+        return count
     }
 
     /// Wakes or starts a worker, unless one is searching already or the maximum number is awake.

@@ -36,6 +36,7 @@ struct ThreadState: ~Copyable {
     var cleanUp = CleanUp()
     var loans = ThreadLoans()
     var askSpin = AskSpin()
+    var wakeSeries = WakeSeries()
     @usableFromInline var sends = SendHandling()
     @usableFromInline var simulation = SimulationState()
     /// Differs between most threads that run at the same time.
