@@ -79,10 +79,13 @@ package final class RemoteNode: Sendable {
     /// Throws what `sendWhenRoom` to `proxy` would throw for a message that cannot travel. Sends nothing.
     ///
     /// - Parameter proxy: nil if the receiver is not known yet. Only this server's limit then applies.
-    package func checkEncoding(of message: some Encodable, for proxy: ActorHandle?) throws(RemoteError) {
+    /// - Returns: a note with which `sendWhenRoom` to `proxy` need not encode the message again.
+    package func checkEncoding(of message: some Encodable, for proxy: ActorHandle?) throws(RemoteError) -> SendNote? {
         let session = (proxy?.outlet as? ProxyOutlet)?.session
         let limit = session?.messageLimitBytes ?? directory.options.messageLimitBytes
-        _ = try OutgoingMessage(message, directory, to: session?.server ?? id, nil, limitBytes: limit)
+        let outgoing = try OutgoingMessage(message, directory, to: session?.server ?? id, nil, limitBytes: limit)
+        guard let session else { return nil }
+        return KeptEncoding(outgoing, for: session)
     }
 
     /// Sorted by server.

@@ -1,5 +1,6 @@
 import Conclave
 import RaftCore
+import Synchronization
 
 /// What all parts of a node share. Turns references into addresses, and addresses into references.
 final class Directory: Sendable {
@@ -12,6 +13,8 @@ final class Directory: Sendable {
     let exports = Exports()
     /// For unreadable messages, by the path of their actor.
     let refusalWarnings = Guarded(WarningQuota<String>(limit: 10, interval: 30_000_000_000))
+    /// The size of all `KeptEncoding`s.
+    let keptBytes = Atomic(0)
     private let table = Guarded<[NodeID: Peer]>([:])
 
     init(

@@ -6,10 +6,11 @@ import RaftCore
 ///
 /// The replies get their numbers only when a session accepts it, so a failed send leaves nothing in its tables.
 final class OutgoingMessage: Encoding, @unchecked Sendable {
-    // SAFETY: only the initialiser changes the variables, and the encoder that it calls. `isSent` is set
-    // under the session's lock, and read only in `deinit`. No access spans a call of a user's code.
+    // SAFETY: only the initialiser changes the variables, and the encoder that it calls. `KeptEncoding` sets
+    // `sender` before a session sees it. `isSent` is set under the session's lock, and read only in `deinit`. No access
+    // spans a call of a user's code.
     /// Nil for tasks and threads, which count as one sender.
-    let sender = ActorHandle.current
+    @exclusivity(unchecked) var sender = ActorHandle.current
     @exclusivity(unchecked) private(set) var payload: [UInt8] = []
     @exclusivity(unchecked) private(set) var replies: [any OpenReply] = []
     @exclusivity(unchecked) private var replyTimes: [UInt64] = []

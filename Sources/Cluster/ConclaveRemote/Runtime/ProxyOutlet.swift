@@ -79,8 +79,10 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
         return true
     }
 
-    func sendWhenRoom(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) throws -> CapacityWait? {
-        let (outgoing, session) = try take(message, proxy)
+    func sendWhenRoom(_ message: UnsafeMutableRawPointer, note: SendNote?, to proxy: ActorHandle) throws
+        -> CapacityWait?
+    {
+        let (outgoing, session) = try reuse(note, for: message) ?? take(message, proxy)
         let kind: MessageHeader.Kind = original.address.credits > 0 ? .waitingSend : .message
         guard let refusal = session.admit(outgoing, kind, to: original) else { return nil }
         guard case .full = refusal else { throw Self.refuse(refusal, proxy, outgoing.releaseReplies) }
@@ -106,6 +108,13 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
         } catch {
             throw Self.refuse(error, proxy) { type?.destroy(at: message) }
         }
+    }
+
+    /// Like `take`, if `note` is the message's encoded form for this session. Otherwise changes nothing.
+    private func reuse(_ note: SendNote?, for message: UnsafeMutableRawPointer) -> (OutgoingMessage, Session)? {
+        guard let session, let outgoing = (note as? KeptEncoding)?.message(for: session) else { return nil }
+        type?.destroy(at: message)
+        return (outgoing, session)
     }
 
     private func pack(_ message: UnsafeMutableRawPointer, _ proxy: ActorHandle) throws(Refusal) -> (

@@ -171,7 +171,7 @@ private struct RouterWorld {
             number: counter
         )
         var pending = PendingCall(call: call, replies: isAsk ? [UnusedReply()] : [], type: Int.self, share: share)
-        let ticket = CapacityTicket(.sendWhenRoom(CapacityTicket.Wait.makeStream().continuation))
+        let ticket = CapacityTicket(.sendWhenRoom(TicketWait()))
         if sender == .sendWhenRoom { pending.claim = .sendWhenRoom(ticket) }
         if sender == .offer { pending.claim = .offer(reservation: Reservation()) }
         if sender == .offer, !budget.reserve(bytes: call.sizeBytes, for: actor) { return false }

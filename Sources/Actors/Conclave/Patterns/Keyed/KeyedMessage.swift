@@ -161,10 +161,11 @@ extension ActorRef {
     func checkCancelledSends<Key, ChildMessage>(
         _ reserve: @escaping @Sendable (Key, ChildMessage) -> (any AnyObject & Sendable)?
     ) where Message == KeyedMessage<Key, ChildMessage> {
-        cell.setSendCheck { address in
-            if Task.isCancelled, !KeyedMessage<Key, ChildMessage>.attachReservation(reserve, to: address) {
+        cell.setSendCheck { node in
+            if Task.isCancelled, !KeyedMessage<Key, ChildMessage>.attachReservation(reserve, to: node.payload) {
                 throw CancellationError()
             }
+            return node
         }
     }
 }

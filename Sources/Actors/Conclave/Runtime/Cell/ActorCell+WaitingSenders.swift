@@ -6,21 +6,29 @@ extension ActorCell {
         if let original { return try await original.sendWhenRoom(message) }
         if let proxy, !ThreadState.current.isDiscarding { return try await proxy.sendWhenRoom(message, to: self) }
         let forwarding = attachCapacityTicket(to: message.value)
-        try runSendCheck(on: message.value, waitsForTicket: forwarding != nil)
-        try await sendWhenRoomHere(message)
+        let message = Transferred(try runSendCheck(on: message.value, waitsForTicket: forwarding != nil))
+        if try !sendIfRoom(message.value) { try await waitForRoom(message) }
         if let forwarding { try await waitForTicket(forwarding) }
     }
 
-    private func sendWhenRoomHere(_ message: Transferred<NodePointer>) async throws {
+    /// Returns false if the caller must use `waitForRoom`, which costs four switches of executors even with room.
+    ///
+    /// Never inlined: the task may have resumed on another thread.
+    @inline(never)
+    private func sendIfRoom(_ message: NodePointer) throws -> Bool {
         if ThreadState.current.isDiscarding {
-            send(message.value)
+            send(message)
             throw CancellationError()
         }
-        guard lane != nil else {
-            guard let reason = sendBeforeEndOfMail(message.value) else { return }
-            refuse(message.value, .ended(reason))
+        guard let lane else {
+            guard let reason = sendBeforeEndOfMail(message) else { return true }
+            refuse(message, .ended(reason))
             throw SendError.ended(reason)
         }
+        return !Task.isCancelled && (sendAheadIfStarting(message) || lane.addIfRoom(message, for: self))
+    }
+
+    private func waitForRoom(_ message: Transferred<NodePointer>) async throws {
         let waiter = CapacityWaiter(message.value)
         defer { recordEndOfWait() }
         try await withTaskCancellationHandler {

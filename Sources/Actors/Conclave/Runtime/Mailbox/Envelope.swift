@@ -11,6 +11,8 @@ struct Envelope {
     /// The ask whose request this is. An ask with an origin also goes with all messages that it leads to, through any
     /// number of handlers. At the limit of `KeyedActors`, those must not wait for the place of the actor that asks.
     @usableFromInline var cause: KeyedAsk?
+    /// See `ActorRef.checkSends`.
+    @usableFromInline var note: (any AnyObject & Sendable)?
 
     init(baggage: Baggage? = nil) { self.baggage = baggage }
 
@@ -22,7 +24,7 @@ struct Envelope {
         if let cause = ThreadState.current.pointee.replies.cause, cause.isOpen { self.cause = cause }
     }
 
-    @inlinable var isEmpty: Bool { baggage == nil && wait == nil && cause == nil }
+    @inlinable var isEmpty: Bool { baggage == nil && wait == nil && cause == nil && note == nil }
 
     /// The bytes in front of the node: a multiple of the node's alignment that holds an envelope.
     static var prefixBytes: Int { 2 * NodeHeader.payloadOffset }
@@ -40,6 +42,13 @@ extension UnsafeMutablePointer where Pointee == NodeHeader {
         envelope.pointee.wait.take()?.recordTokenOut()
         ThreadState.current.pointee.replies.cause = envelope.pointee.cause.take()
         return envelope.pointee.baggage.take()
+    }
+
+    /// The same for an asynchronous handler, which can also get a note.
+    @usableFromInline @inline(never)
+    func openEnvelope(for receiver: CellPointer) -> Baggage? {
+        if let note = envelope.pointee.note.take() { receiver.pointee.cell.lane?.note = note }
+        return openEnvelope()
     }
 }
 

@@ -8,7 +8,10 @@ package protocol Outlet: AnyObject, Sendable {
     /// Returns false, and leaves the message in place, if there is no space.
     func offer(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) -> Bool
     /// Returns what the sender must await, or nil if there was free space.
-    func sendWhenRoom(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) throws -> CapacityWait?
+    ///
+    /// - Parameter note: what an earlier check has computed for this message.
+    func sendWhenRoom(_ message: UnsafeMutableRawPointer, note: SendNote?, to proxy: ActorHandle) throws
+        -> CapacityWait?
     func stop(_ order: StopOrder)
     /// Returns false if the connection is lost.
     func link(_ link: LinkHandle, from actor: ActorHandle) -> Bool
@@ -54,15 +57,15 @@ final class Proxy: @unchecked Sendable {
     }
 
     func sendWhenRoom(_ message: Transferred<NodePointer>, to cell: ActorCell) async throws {
-        try await begin(message.value, cell)?()
+        try await begin(message.value, note: nil, cell)?()
     }
 
     /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
     @inline(never)
-    fileprivate func begin(_ node: NodePointer, _ cell: ActorCell) throws -> Outlet.CapacityWait? {
+    fileprivate func begin(_ node: NodePointer, note: SendNote?, _ cell: ActorCell) throws -> Outlet.CapacityWait? {
         cell.recordSender(ThreadState.current)
         defer { NodePool.free(node, ThreadState.current) }
-        return try outlet.sendWhenRoom(node.payload, to: ActorHandle(cell))
+        return try outlet.sendWhenRoom(node.payload, note: note, to: ActorHandle(cell))
     }
 
     func handle(_ mail: SystemMail, for cell: ActorCell) {
@@ -161,11 +164,15 @@ extension ActorHandle {
 
 extension ActorRef {
     /// Like `sendWhenRoom`. Calls `willWait` before it waits for capacity on the way to another server.
-    nonisolated(nonsending) package func sendWhenRoom(_ message: consuming sending Message, willWait: () -> Void)
+    nonisolated(nonsending) package func sendWhenRoom(
+        _ message: consuming sending Message,
+        note: SendNote?,
+        willWait: () -> Void
+    )
         async throws
     {
         guard let proxy = cell.proxy, !ThreadState.current.isDiscarding else { return try await sendWhenRoom(message) }
-        guard let wait = try proxy.begin(makeNode(message), cell) else { return }
+        guard let wait = try proxy.begin(makeNode(message), note: note, cell) else { return }
         willWait()
         try await wait()
     }
