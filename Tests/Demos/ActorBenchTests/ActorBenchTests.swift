@@ -34,7 +34,7 @@ import Testing
             "ping-pong", "ping-pong-100", "1-to-1", "8-to-1", "ring", "spawn-stop", "idle-memory", "big", "skynet",
             "ask-task", "ask-executor", "ask-actor", "ask-thread", "agent-send", "parallel-sum", "instrument",
             "ask-64", "ask-async", "ask-chain", "ask-keyed", "pool-async", "ask-flooded", "channel", "call-swift-actor",
-            "stop-async",
+            "stop-async", "select", "select-inline", "send-keyed",
         ]
         let implementations = ["conclave", "swift-actor", "async-stream", "dispatch-queue"]
         for bench in benches {
@@ -44,6 +44,7 @@ import Testing
                 case "ask-task": implementations + ["borrowing"]
                 case "ask-executor": ["conclave", "borrowing", "swift-actor"]
                 case "ask-actor", "ask-thread", "call-swift-actor", "stop-async": ["conclave"]
+                case "select", "select-inline", "send-keyed": ["conclave"]
                 case "ask-64", "ask-async", "ask-chain", "ask-keyed":
                     ["conclave", "task-executor", "swift-actor", "floor"]
                 case "ask-flooded": ["conclave", "swift-actor"]

@@ -58,6 +58,8 @@ import Foundation
         case ("serve", 0): return try await remote.serve()
         case ("round-trips", 2): return try await remote.roundTrips(milliseconds: numbers[0], pairs: numbers[1])
         case ("one-way", 1): return try await remote.oneWay(milliseconds: numbers[0])
+        case ("offer-counter", 0): try remote.offerCounter()
+        case ("to-singleton", 2): return try await remote.toSingleton(milliseconds: numbers[0], words: numbers[1])
         case ("pings", 2): return try await remote.pings(milliseconds: numbers[0], besideBytes: numbers[1])
         case ("register", 1):
             return try await cluster.system.onWorkers { try await remote.register(milliseconds: numbers[0]) }

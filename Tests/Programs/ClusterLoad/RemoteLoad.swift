@@ -43,6 +43,27 @@ struct RemoteLoad {
         }
     }
 
+    func offerCounter() throws { _ = try cluster.singleton("counter") { _ in WordCounter() } }
+
+    /// Like `oneWay` for the singleton of `offerCounter`, with messages of `words` strings.
+    func toSingleton(milliseconds: Int, words: Int) async throws -> Figures {
+        let counter = try cluster.singleton("counter", of: WordCounter.Message.self)
+        let message = WordCounter.Message.add((0..<words).map { "word \($0)" })
+        _ = try await counter.ask { .takeCount($0) }
+        return try await rate(milliseconds: milliseconds) { end in
+            var sent = 0
+            while sent % 256 != 0 || now() < end {
+                try await counter.sendWhenRoom(message)
+                sent += 1
+            }
+            let (totals, total) = AsyncStream<Int>.makeStream()
+            try await counter.sendWhenRoom(.total(cluster.system.spawn { Listener(total: total) }))
+            let received = await totals.first { _ in true }
+            guard received == sent else { throw Failure(description: "sent \(sent), received \(received ?? 0)") }
+            return sent
+        }
+    }
+
     /// One pair pings with pauses of 1 ms. Another sends large messages, each when the last one is acknowledged.
     func pings(milliseconds: Int, besideBytes size: Int) async throws -> Figures {
         let echoes = try await remoteEchoes(2)
@@ -109,6 +130,23 @@ struct Echo: Behavior {
         case .add: count += 1
         case .total(let listener): listener.send(count)
         case .bytes(let sender, let bytes): sender.send(.pong(bytes.count))
+        }
+    }
+}
+
+private struct WordCounter: Behavior {
+    enum Message: Codable, Sendable {
+        case add([String])
+        case takeCount(Reply<Int>)
+        case total(ActorRef<Int>)
+    }
+    private var count = 0
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch consume message {
+        case .add: count += 1
+        case .takeCount(let reply): reply(exchange(&count, with: 0))
+        case .total(let listener): listener.send(count)
         }
     }
 }
