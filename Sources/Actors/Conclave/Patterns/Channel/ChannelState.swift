@@ -15,8 +15,12 @@ struct ChannelState<Element, Sender, Receiver> {
     @usableFromInline var senders: WaitingLine<(value: Element, sender: Sender)> = WaitingLine()
     @usableFromInline var receivers: WaitingLine<Receiver> = WaitingLine()
     @usableFromInline var isClosed = false
-    /// How many values last moved to the front, up to 256. The next ones probably need as much space.
+    /// How many values last moved to the front, up to 256.
     @usableFromInline var lastMoveCount = 0
+    /// The lower count of the last two moves. In a steady stream, the next values need as much space.
+    @usableFromInline var expectedCount = 0
+    /// See `takePause`.
+    @usableFromInline var pausesLeft = 0
     /// The highest turn in which a fair `select` has served this channel; 0 if none has.
     @usableFromInline var lastTurn: UInt64 = 0
 
@@ -52,10 +56,23 @@ struct ChannelState<Element, Sender, Receiver> {
         if isClosed { return .closed(value) }
         if let receiver = receivers.popFirst() { return .hand(value, to: receiver) }
         if count < capacity {
-            buffer.append(value, expecting: lastMoveCount)
+            buffer.append(value, expecting: expectedCount)
             return .stored
         }
+        pausesLeft = 64
         return .full(value)
+    }
+
+    /// Whether a task that has stored a value should pause, so that the receivers free several places.
+    ///
+    /// If each send found one free place, both ends would miss the cache for each value. Only a sender that is ahead
+    /// gains by this, so the pauses end soon after the last send that found no place. A pool of values never has one.
+    /// The receivers of a small channel would run out of values.
+    @inlinable
+    mutating func takePause() -> Bool {
+        guard pausesLeft > 0, count >= capacity, capacity >= 128, favorsRetry else { return false }
+        pausesLeft -= 1
+        return true
     }
 
     /// Queues a sender. Call this directly after `send` returned `full`, under the same lock.
@@ -78,6 +95,7 @@ struct ChannelState<Element, Sender, Receiver> {
     @inlinable
     mutating func receive(through front: inout Ring<Element>) -> ReceiveAction {
         if front.isEmpty {
+            expectedCount = min(buffer.count, lastMoveCount)
             lastMoveCount = min(buffer.count, 256)
             swap(&front, &buffer)
         }

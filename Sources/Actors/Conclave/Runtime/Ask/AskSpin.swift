@@ -2,7 +2,7 @@
 //
 // It spins only while a worker is awake. After the spin, the task is suspended, and only then does the timer of its
 // timeout start. Handlers and other tasks on a worker do not spin. Nor does an ask to a bounded mailbox or a
-// `KeyedActors`, or in a system with an instrument.
+// `KeyedActors`, or in a system with an instrument. A task whose `sendWhenRoom` waits for a key's answer does spin.
 
 internal import ConclavePlatform
 internal import Synchronization

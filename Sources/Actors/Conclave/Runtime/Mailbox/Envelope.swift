@@ -27,7 +27,10 @@ struct Envelope {
     @inlinable var isEmpty: Bool { baggage == nil && wait == nil && cause == nil && note == nil }
 
     /// The bytes in front of the node: a multiple of the node's alignment that holds an envelope.
-    static var prefixBytes: Int { 2 * NodeHeader.payloadOffset }
+    static var prefixBytes: Int {
+        let alignment = NodeHeader.payloadOffset
+        return (MemoryLayout<Self>.size + alignment - 1) / alignment * alignment
+    }
 }
 
 extension UnsafeMutablePointer where Pointee == NodeHeader {

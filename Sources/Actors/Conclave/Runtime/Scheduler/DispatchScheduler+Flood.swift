@@ -2,8 +2,10 @@
 //
 // If the workers keep up, each message wakes its actor through the shared queue. That costs the sender many times as
 // much as a send to a busy actor, so the workers keep up for good. During a flood, a worker therefore pauses before it
-// takes shared work, and then takes much at once. Mailboxes fill meanwhile, and most sends wake no actor.
+// takes shared work, and then takes much at once. Mailboxes fill meanwhile, and most sends wake no actor. The flood
+// ends with the first pause in which they do not fill, as when the sender waits for its work.
 
+internal import ConclavePlatform
 internal import Synchronization
 
 /// Decides whether a thread floods actors. A pure value.
@@ -38,8 +40,6 @@ extension DispatchScheduler {
     private static var floodBatch: Int { 32 }
     /// With this many shared items, the workers do not keep up, and a pause would only slow them.
     private static var longBacklog: Int { 64 }
-    /// A pause that gathers fewer items ends the flood.
-    private static var leastFloodBatch: Int { 8 }
 
     /// Called before `actor` enters the shared queue.
     func recordWake(of actor: WorkItem) {
@@ -57,15 +57,28 @@ extension DispatchScheduler {
 
     /// The caller counts as searching, so it wakes another worker for the items that this leaves in its run queue.
     @inline(never)
-    func takeSharedAfterPause(_ worker: WorkerPointer) -> WorkItem? {
-        if sharedLength < Self.longBacklog {
+    func takeSharedInFlood(_ worker: WorkerPointer, _ backoff: inout SpinBackoff) -> WorkItem? {
+        let pauses = sharedLength < Self.longBacklog
+        if pauses {
+            guard ActorSystem.processorCount > 1, backoff.allowsSpin() else {
+                endFlood()
+                return nil
+            }
             let end = MonotonicClock.now + Self.floodPause
-            // The sender may be waiting for this processor.
-            while MonotonicClock.now < end { Pause.offerProcessor() }
+            // No `sched_yield`: the sender could keep this processor for milliseconds, and no other worker would wake.
+            while MonotonicClock.now < end { conclave_cpu_relax() }
         }
-        if moveShared(to: worker, limit: Self.floodBatch) < Self.leastFloodBatch {
-            floodFlag.store(false, ordering: .relaxed)  // see `isFlooded`
+        _ = moveShared(to: worker, limit: Self.floodBatch)
+        let oldest = worker.takeQueued()
+        if pauses {
+            // Relaxed: a hint. The item holds the scheduling right, so its actor lives.
+            let hasPaid = (oldest?.header?.pointee.cell.backlog.load(ordering: .relaxed) ?? 0) > 0
+            backoff.record(hasPaid: hasPaid)
+            if !hasPaid { endFlood() }
         }
-        return worker.takeQueued()
+        return oldest
     }
+
+    /// Relaxed: see `isFlooded`.
+    private func endFlood() { floodFlag.store(false, ordering: .relaxed) }
 }

@@ -39,6 +39,7 @@ extension DispatchScheduler {
         var lastSteal: UInt64?
         var nextBalance = sliceEnd
         var spinBackoff = SpinBackoff()
+        var floodBackoff = SpinBackoff()
         // Shared work that has waited for a long batch. It overtakes the run queue, but never twice in a row.
         var urgent: WorkItem?
         while true {
@@ -47,7 +48,7 @@ extension DispatchScheduler {
             worker.pointee.batches.store(batches, ordering: .relaxed)
             let isUrgent = urgent != nil
             let next = urgent.take() ?? take(worker, batches, &nextSlotRuns, &nextBalance)
-            guard let item = next ?? search(worker, &isSearching, &lastSteal) else {
+            guard let item = next ?? search(worker, &isSearching, &lastSteal, &floodBackoff) else {
                 isSearching = true
                 if (hasWorked && spin(worker, &spinBackoff)) || park(slot) { continue } else { return }
             }
@@ -140,7 +141,12 @@ extension DispatchScheduler {
     }
 
     /// Searches every queue a few times. Afterwards the caller counts as searching, whatever the result.
-    private func search(_ worker: WorkerPointer, _ isSearching: inout Bool, _ lastSteal: inout UInt64?) -> WorkItem? {
+    private func search(
+        _ worker: WorkerPointer,
+        _ isSearching: inout Bool,
+        _ lastSteal: inout UInt64?,
+        _ floodBackoff: inout SpinBackoff
+    ) -> WorkItem? {
         if !isSearching {
             isSearching = true
             searching.add(1, ordering: .sequentiallyConsistent)
@@ -148,7 +154,8 @@ extension DispatchScheduler {
         if let time = lastSteal.take() {
             while MonotonicClock.now < time + Self.stealInterval { conclave_cpu_relax() }
         }
-        if isFlooded, let item = takeSharedAfterPause(worker) { return item }
+        // Stealing comes first, because another worker's batch may wait behind a slow handler.
+        if isFlooded, let item = steal(worker) ?? takeSharedInFlood(worker, &floodBackoff) { return item }
         for _ in 0..<Self.searchRounds {
             if let item = takeShared() { return item }
             if let item = steal(worker) {

@@ -129,4 +129,36 @@ import Testing
             #expect(line.count == model.count)
         }
     }
+
+    /// Frees one place and fills it again, 100 times. Returns the number of the sender's pauses.
+    private mutating func pausesOfRefills(_ state: inout State) -> Int {
+        var pauses = 0
+        for _ in 0..<100 {
+            _ = state.receive(through: &front)
+            _ = state.send(1)
+            if state.takePause() { pauses += 1 }
+        }
+        return pauses
+    }
+
+    @Test("a sender that fills the channel pauses only soon after it has found no place")
+    mutating func pauses() {
+        var state = State(capacity: 128)
+        for value in 0..<128 { _ = state.send(value) }
+        #expect(pausesOfRefills(&state) == 0)
+        _ = state.send(1)
+        #expect(pausesOfRefills(&state) == 64)
+    }
+
+    @Test("only a steady stream reserves space for the next values")
+    mutating func expectedCount() {
+        var state = State(capacity: 1000)
+        var counts: [Int] = []
+        for burst in [100, 1, 500, 500, 70] {
+            for value in 0..<burst { _ = state.send(value) }
+            for _ in 0..<burst { _ = state.receive(through: &front) }
+            counts.append(state.expectedCount)
+        }
+        #expect(counts == [0, 1, 1, 256, 70])
+    }
 }
