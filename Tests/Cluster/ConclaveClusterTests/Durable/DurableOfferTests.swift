@@ -44,11 +44,16 @@ import Testing
         }
     }
 
+    /// The quick size has each fault with one of the seeds.
+    private static let overloads: [(Fault, UInt64)] = Fault.allCases.enumerated().flatMap { number, fault in
+        let seeds: [UInt64] = testSize(quick: [UInt64(2 - number % 2)], full: [1, 2])
+        return seeds.map { (fault, $0) }
+    }
+
     @Test(
         "under overload, accepted messages arrive once and in order",
         .proves("durable-12"),
-        arguments: Fault.allCases,
-        [1, 2] as [UInt64]
+        arguments: overloads
     )
     func overload(fault: Fault, seed: UInt64) throws {
         let world = try DurableWorld(seed: seed) { $0.durable.routerLimit = 20 }

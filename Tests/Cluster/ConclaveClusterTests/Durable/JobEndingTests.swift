@@ -117,7 +117,11 @@ private struct Outage: Error {}
         #expect(try world.outcomes(after: .seconds(5)).count == 10 * servers)
     }
 
-    @Test("a job that hangs leaves a slot for others", .proves("job-12"), arguments: [(1, 2), (2, 1), (3, 1), (3, 2)])
+    @Test(
+        "a job that hangs leaves a slot for others",
+        .proves("job-12"),
+        arguments: testSize(quick: [(1, 2), (2, 1), (3, 1)], full: [(1, 2), (2, 1), (3, 1), (3, 2)])
+    )
     func hungJob(servers: Int, limit: Int) throws {
         let backoff = RestartBackoff(.milliseconds(200), upTo: .milliseconds(200))
         let world = try JobWorld(
@@ -134,7 +138,11 @@ private struct Outage: Error {}
         #expect(world.attempts.last?.name == "hangs", "the end of a hung attempt lets the job continue")
     }
 
-    @Test("hangs on other servers use up no attempts", .proves("job-12"), arguments: [2, 3], [false, true])
+    @Test(
+        "hangs on other servers use up no attempts",
+        .proves("job-12"),
+        arguments: testSize(quick: [(2, true), (3, false)], full: [(2, false), (2, true), (3, false), (3, true)])
+    )
     func remoteHangs(servers: Int, countsEach: Bool) throws {
         let backoff = RestartBackoff(.milliseconds(200), upTo: .milliseconds(200))
         var options = JobOptions(limit: 1, timeout: .seconds(1), attempts: 3, backoff: backoff)
@@ -201,7 +209,7 @@ private struct Outage: Error {}
     @Test(
         "all servers together keep a rate, also with retries and a restart",
         .proves("job-13"),
-        arguments: [(1, 10), (3, 10), (3, 50)]
+        arguments: testSize(quick: [(1, 10), (3, 10)], full: [(1, 10), (3, 10), (3, 50)])
     )
     func rate(servers: Int, starts: Int) throws {
         let world = try JobWorld(servers: servers, jobs: JobOptions(rate: JobRate(starts, per: .seconds(1)))) {

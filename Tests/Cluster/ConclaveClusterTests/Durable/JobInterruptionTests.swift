@@ -37,7 +37,7 @@ import Testing
     @Test(
         "a stall of a few seconds restarts no attempt",
         .proves("job-3"),
-        arguments: ["pause", "cut", "disks", "all"]
+        arguments: testSize(quick: ["cut", "all"], full: ["pause", "cut", "disks", "all"])
     )
     func stall(kind: String) throws {
         let world = try JobWorld(limit: 2, JobWorld.taking(.seconds(40)))
@@ -70,7 +70,11 @@ import Testing
         #expect(world.attempts.count == 2 && ended >= expected && ended < expected + .seconds(2))
     }
 
-    @Test("after unrelated crashes, healthy jobs still run together", .proves("job-10"), arguments: [2, 3])
+    @Test(
+        "after unrelated crashes, healthy jobs still run together",
+        .proves("job-10"),
+        arguments: testSize(quick: [3], full: [2, 3])
+    )
     func unrelatedCrashes(count: Int) throws {
         let world = try JobWorld(servers: 1, limit: 17, JobWorld.taking(.seconds(120)))
         let names = (0..<16).map { "\($0)" }
@@ -87,7 +91,11 @@ import Testing
     }
 
     // Work cannot end its process here. So the test kills the server when the work has run for that long.
-    @Test("work that ends its process is found among long healthy jobs", .proves("job-10"), arguments: [0, 20])
+    @Test(
+        "work that ends its process is found among long healthy jobs",
+        .proves("job-10"),
+        arguments: testSize(quick: [20], full: [0, 20])
+    )
     func poison(after seconds: Int) throws {
         let world = try JobWorld(servers: 1, jobs: .endingBlamedJobs, JobWorld.taking(.seconds(30)))
         let healthy = (0..<4).map { "\($0)" }

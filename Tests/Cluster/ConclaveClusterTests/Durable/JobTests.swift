@@ -193,7 +193,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
 
     @Test("after a crash at each step of a job, it has one outcome", .proves("job-1"))
     func crashAtEachStep() throws {
-        for step in 0..<6 {
+        for step in stride(from: 0, to: 6, by: testSize(quick: 2, full: 1)) {
             let world = try JobWorld(seed: UInt64(step))
             let names = (0..<6).map { "\($0)" }
             _ = try world.ask { .start(names.map { Errand(name: $0) }, $0) }

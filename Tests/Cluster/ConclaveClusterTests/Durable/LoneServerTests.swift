@@ -176,7 +176,7 @@ private struct AlarmClock: DurableBehavior {
     @Test(
         "it grows to three under faults, and loses nothing",
         .proves("cluster-12"),
-        arguments: 1...4 as ClosedRange<UInt64>
+        arguments: testSize(quick: [1], full: [1, 2, 3, 4] as [UInt64])
     )
     func growth(seed: UInt64) throws {
         let world = try loneWorld(seed: seed)

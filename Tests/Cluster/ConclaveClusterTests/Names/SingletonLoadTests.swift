@@ -106,8 +106,10 @@ import Testing
     @Test(
         "a graceful stop waits for a singleton's whole backlog",
         .proves("unique-13"),
-        arguments: [false, true],
-        [false, true]
+        arguments: testSize(
+            quick: [(false, true), (true, false)],
+            full: [(false, false), (false, true), (true, false), (true, true)]
+        )
     )
     func backlog(isBounded: Bool, withSystem: Bool) throws {
         let options = SpawnOptions(

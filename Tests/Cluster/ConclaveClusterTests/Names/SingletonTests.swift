@@ -22,11 +22,16 @@ import Testing
         }
     }
 
+    /// The quick size has each fault once, with or without the leader.
+    private static let hostFaults: [(Fault, Bool)] = testSize(
+        quick: [(.crash, true), (.pause, false), (.cut, true)],
+        full: Fault.allCases.flatMap { fault -> [(Fault, Bool)] in [(fault, false), (fault, true)] }
+    )
+
     @Test(
         "a singleton is back within 4 s of a crash, pause or cut, even of the leader",
         .proves("unique-7"),
-        arguments: Fault.allCases,
-        [false, true]
+        arguments: hostFaults
     )
     func isBack(fault: Fault, hitsLeader: Bool) throws {
         for seed in testSeeds(count: 1) {

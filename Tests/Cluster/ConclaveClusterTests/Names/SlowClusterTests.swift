@@ -31,10 +31,15 @@ import Testing
         #expect(world.ledger.now.starts.count == 1)
     }
 
+    /// An even seed kills the leader, and an odd one cuts it off.
+    private static let elections: [(UInt64, Int)] = testSize(
+        quick: [(1, 5), (2, 3)],
+        full: (UInt64(1)...6).flatMap { seed -> [(UInt64, Int)] in [(seed, 3), (seed, 5)] }
+    )
+
     @Test(
         "at a round trip of 200 ms, a lease outlasts the failure of the leader",
-        arguments: 1...6 as ClosedRange<UInt64>,
-        [3, 5]
+        arguments: elections
     )
     func distantElection(seed: UInt64, servers count: Int) throws {
         // With five voters, a renewal takes two round trips.
@@ -47,7 +52,10 @@ import Testing
         }
     }
 
-    @Test("names survive if all disks stall during a registration", arguments: [1, 3, 5])
+    @Test(
+        "names survive if all disks stall during a registration",
+        arguments: testSize(quick: [1, 3], full: [1, 3, 5])
+    )
     func stalledDisks(servers count: Int) throws {
         let world = try CounterCluster(servers: count)
         try expectNamesSurvive(world, on: world.servers.servers) {

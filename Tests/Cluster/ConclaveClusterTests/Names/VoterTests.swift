@@ -58,7 +58,7 @@ import Testing
     @Test(
         "seven servers survive the loss of five, one after the other",
         .proves("cluster-2"),
-        arguments: [true, false]
+        arguments: testSize(quick: [false], full: [true, false])
     )
     func replaced(isGraceful: Bool) throws {
         let world = try CounterCluster(seed: isGraceful ? 1 : 2, servers: 7)

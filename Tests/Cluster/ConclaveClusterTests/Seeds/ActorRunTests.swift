@@ -15,7 +15,11 @@ private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
         return options
     }
 
-    @Test("seeded runs with all faults keep the contract", arguments: workloads, [1, 3, 5])
+    @Test(
+        "seeded runs with all faults keep the contract",
+        arguments: workloads,
+        testSize(quick: [1, 3], full: [1, 3, 5])
+    )
     func seeds(workload: WorkloadKind, servers: Int) throws {
         var options = try options(workload, seconds: 10)
         options.nodes = servers
@@ -27,7 +31,10 @@ private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
 
     @Test(
         "durable actors survive lost data, failed disks and transfers of leadership",
-        arguments: ["wipe 2", "fail-sync leader", "lose-writes 2", "rot-snapshot 2", "transfer 2", "replace leader"]
+        arguments: testSize(
+            quick: ["wipe 2", "fail-sync leader", "transfer 2"],
+            full: ["wipe 2", "fail-sync leader", "lose-writes 2", "rot-snapshot 2", "transfer 2", "replace leader"]
+        )
     )
     func operatedFaults(fault: String) throws {
         var options = try options(.durable, seconds: 4)

@@ -5,7 +5,11 @@ import Testing
 @testable import ConclaveSimulation
 
 @Suite(.admitted(.computing)) struct DeploymentTests {
-    @Test("seeded deployments lose nothing that they do not report", .proves("unique-19"), arguments: [1, 3, 5])
+    @Test(
+        "seeded deployments lose nothing that they do not report",
+        .proves("unique-19"),
+        arguments: testSize(quick: [1, 3], full: [1, 3, 5])
+    )
     func deployments(servers: Int) throws {
         var options = RaftRunOptions()
         options.profile = .deploy

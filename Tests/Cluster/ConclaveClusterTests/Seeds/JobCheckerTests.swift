@@ -88,7 +88,13 @@ import Testing
         #expect(try complaint(of: probe, bug: bug)?.hasPrefix(probe.rawValue + ":") == true)
     }
 
-    @Test("a healthy cluster passes each probe", arguments: JobProbe.allCases)
+    /// The quick size has the probes of the planted bugs, and one each for a fault, a stop and a retry.
+    private static let probes: [JobProbe] = testSize(
+        quick: [.fairness, .brokenServer, .crash, .pause, .deployment, .retries],
+        full: JobProbe.allCases
+    )
+
+    @Test("a healthy cluster passes each probe", arguments: probes)
     func healthy(probe: JobProbe) throws {
         let text = try complaint(of: probe)
         #expect(text == nil)

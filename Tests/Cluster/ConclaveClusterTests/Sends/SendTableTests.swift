@@ -38,11 +38,19 @@ import Testing
 
     private static let count = 16
 
+    /// The quick size has each reference and each situation.
+    private static let cells: [(SendWorld.Reference, Situation)] = testSize(
+        quick: [
+            (.local, .receiverStops), (.keyed, .cancelled), (.remote, .oversized), (.singleton, .full),
+            (.remoteSingleton, .senderStops), (.durable, .full),
+        ],
+        full: SendWorld.Reference.allCases.flatMap { reference in Situation.allCases.map { (reference, $0) } }
+    )
+
     @Test(
         "each message is handled once, refused to its sender, or counted as lost",
         .proves("mail-14"),
-        arguments: SendWorld.Reference.allCases,
-        Situation.allCases
+        arguments: cells
     )
     func fates(reference: SendWorld.Reference, situation: Situation) throws {
         let words = try #require(Self.table[reference]).split(separator: " ")

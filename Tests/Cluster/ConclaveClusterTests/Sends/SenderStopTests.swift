@@ -64,11 +64,18 @@ import Testing
         #expect(try world.handled().count == count)
     }
 
+    /// The quick size has each reference and each stop.
+    private static let slowStops: [(SendWorld.Reference, Stop)] = testSize(
+        quick: [(.singleton, .shutdown), (.remoteSingleton, .cluster), (.remoteSingleton, .afterMail)],
+        full: [SendWorld.Reference.singleton, .remoteSingleton].flatMap { reference in
+            Stop.allCases.map { (reference, $0) }
+        }
+    )
+
     @Test(
         "a stop waits for a slow singleton",
         .proves("mail-14", "unique-17"),
-        arguments: [SendWorld.Reference.singleton, .remoteSingleton],
-        Stop.allCases
+        arguments: slowStops
     )
     func slowSingleton(reference: SendWorld.Reference, stop: Stop) throws {
         let world = try SendWorld(reference, pace: .seconds(2))

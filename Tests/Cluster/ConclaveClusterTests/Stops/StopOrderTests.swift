@@ -25,7 +25,7 @@ import Testing
     @Test(
         "a stop waits for the messages that a peer has sent to stalled disks",
         .proves("durable-12"),
-        arguments: [false, true]
+        arguments: testSize(quick: [true], full: [false, true])
     )
     func stalledDisks(stopsLeader: Bool) throws {
         let world = try World(3)

@@ -11,10 +11,18 @@ struct StopSituation: Sendable, CustomTestStringConvertible {
 
     let testDescription: String
     let check: @Sendable () throws -> Void
+    private(set) var runsInQuickSize = true
 
     init(_ name: String, _ check: @escaping @Sendable () throws -> Void) {
         testDescription = name
         self.check = check
+    }
+
+    /// This row for the full size alone, because the quick size has another of its kind.
+    var fullOnly: StopSituation {
+        var row = self
+        row.runsInQuickSize = false
+        return row
     }
 
     /// An idle server stops within `limit` seconds after a fault.

@@ -11,15 +11,15 @@ import Testing
 
     private static let times: [StopSituation] = [
         .idle("an idle lone server", servers: 1, limit: 0.3),
-        .idle("an idle server of three", .shutdown, limit: 0.3),
-        .idle("a peer has crashed", limit: 2) { $0.servers.cutPower(NodeID(3)) },
+        .idle("an idle server of three", .shutdown, limit: 0.3).fullOnly,
+        .idle("a peer has crashed", limit: 2) { $0.servers.cutPower(NodeID(3)) }.fullOnly,
         .idle("a peer cannot answer", limit: 3.5) { $0.servers.cut(from: NodeID(3), to: NodeID(1)) },
-        .cutOff("stop, just cut off", .stop, for: .zero),
+        .cutOff("stop, just cut off", .stop, for: .zero).fullOnly,
         .cutOff("shutdown, just cut off", .shutdown, for: .zero),
-        .cutOff("stop, cut off for long", .stop, for: .seconds(10)),
-        .stalledDisk("the disk of a follower stalls", stopsLeader: false),
+        .cutOff("stop, cut off for long", .stop, for: .seconds(10)).fullOnly,
+        .stalledDisk("the disk of a follower stalls", stopsLeader: false).fullOnly,
         .stalledDisk("the disk of the leader stalls", stopsLeader: true),
-        .stalledDisk("all disks stall", stopsLeader: true, stallsAll: true),
+        .stalledDisk("all disks stall", stopsLeader: true, stallsAll: true).fullOnly,
         StopSituation("a singleton hangs behind a full router") {
             let world = try World(1, options: World.options(capacity: 10), pace: .seconds(1000))
             world[1].send(100)
@@ -58,9 +58,9 @@ import Testing
 
     private static let backlogs: [StopSituation] = [
         .backlog("20 s in a router", mail: 200, capacity: 10, handled: 200),
-        .backlog("20 s in a mailbox", .afterMail, mail: 200, capacity: nil, handled: 200),
-        .backlog("20 s with a timeout of 25 s", mail: 200, capacity: 10, timeout: 25, handled: 200),
-        .backlog("100 s without a time limit", .stop, mail: 1000, capacity: 10, handled: 1000),
+        .backlog("20 s in a mailbox", .afterMail, mail: 200, capacity: nil, handled: 200).fullOnly,
+        .backlog("20 s with a timeout of 25 s", mail: 200, capacity: 10, timeout: 25, handled: 200).fullOnly,
+        .backlog("100 s without a time limit", .stop, mail: 1000, capacity: 10, handled: 1000).fullOnly,
         .backlog(
             "100 s in a router, with a timeout of 2 s",
             .stop,
@@ -68,13 +68,13 @@ import Testing
             capacity: 10,
             timeout: 2,
             handled: 1000
-        ),
+        ).fullOnly,
         // The last 4 s go to the hooks.
         .backlog("28 s in a mailbox", mail: 280, capacity: nil, handled: 260),
-        .backlog("100 s in a mailbox", mail: 1000, capacity: nil, handled: 260),
-        .backlog("100 s in both", mail: 1000, capacity: 200, handled: 260),
-        .backlog("100 s on three servers", servers: 3, mail: 1000, capacity: 200, handled: 600),
-        .backlog("100 s for four singletons", singletons: 4, mail: 1000, capacity: 10, handled: 1040),
+        .backlog("100 s in a mailbox", mail: 1000, capacity: nil, handled: 260).fullOnly,
+        .backlog("100 s in both", mail: 1000, capacity: 200, handled: 260).fullOnly,
+        .backlog("100 s on three servers", servers: 3, mail: 1000, capacity: 200, handled: 600).fullOnly,
+        .backlog("100 s for four singletons", singletons: 4, mail: 1000, capacity: 10, handled: 1040).fullOnly,
         .backlog("a hook of 10 s", mail: 0, capacity: 10, timeout: 15, hook: .seconds(10), handled: 0),
         // No rule knows the length of a hook in advance.
         .backlog(
@@ -93,7 +93,7 @@ import Testing
             hook: .seconds(10),
             handled: 260,
             savesState: false
-        ),
+        ).fullOnly,
         .backlog(
             "a late hook of 10 s in 25",
             mail: 1000,
@@ -102,9 +102,9 @@ import Testing
             hook: .seconds(10),
             handled: 260,
             savesState: false
-        ),
+        ).fullOnly,
         .chain("to a plain actor", .afterMail, capacity: 10, toSingleton: false, arriving: 185),
-        .chain("to a singleton, in a stop", .stop, capacity: 10, toSingleton: true, arriving: 185),
+        .chain("to a singleton, in a stop", .stop, capacity: 10, toSingleton: true, arriving: 185).fullOnly,
         .chain("to a singleton, in a shutdown", .shutdown, capacity: 10, toSingleton: true, arriving: 185),
         // All singletons end together.
         .chain("from a mailbox to a singleton", .stop, capacity: nil, toSingleton: true, arriving: 0),
@@ -118,16 +118,16 @@ import Testing
     ]
 
     private static let messages: [StopSituation] = [
-        .allAtOnce("all servers stop", .stop),
+        .allAtOnce("all servers stop", .stop).fullOnly,
         .allAtOnce("all servers shut down", .shutdown),
         .booking("a singleton books on a lone server", .shutdown, servers: 1),
-        .booking("a singleton books on three servers", .stop, servers: 3),
-        .booking("a singleton books while all stop", .stop, servers: 3, stopping: [1, 2, 3]),
+        .booking("a singleton books on three servers", .stop, servers: 3).fullOnly,
+        .booking("a singleton books while all stop", .stop, servers: 3, stopping: [1, 2, 3]).fullOnly,
         .endless("a producer on a lone server", .stop, servers: 1, from: 1),
-        .endless("a producer on the server", .stop, servers: 3, from: 1),
+        .endless("a producer on the server", .stop, servers: 3, from: 1).fullOnly,
         .endless("a producer on a peer", .shutdown, servers: 3, from: 2),
-        .rolling("one server after another", [[1], [2], [3], [4]]),
-        .rolling("two servers at a time", [[1, 2], [3, 4], [1, 3], [2, 4]]),
+        .rolling("one server after another", testSize(quick: [[1], [2]], full: [[1], [2], [3], [4]])),
+        .rolling("two servers at a time", [[1, 2], [3, 4], [1, 3], [2, 4]]).fullOnly,
         StopSituation("a singleton books after it has given up its mail") {
             let world = try World(1) { cluster, tally in
                 let ledgers = try cluster.host(Ledger.self)
@@ -192,10 +192,15 @@ import Testing
         },
     ]
 
+    private static var rows: [StopSituation] {
+        let all = times + backlogs + messages
+        return testSize(quick: all.filter { $0.runsInQuickSize }, full: all)
+    }
+
     @Test(
         "a stop ends in time, runs its hooks, and delivers or reports each message",
         .proves("unique-11", "unique-12", "unique-13", "unique-17", "unique-19", "unique-20", "durable-12", "job-3"),
-        arguments: times + backlogs + messages
+        arguments: rows
     )
     func holds(in situation: StopSituation) throws { try situation.check() }
 }
