@@ -48,7 +48,7 @@ extension Loopback {
         @Test(
             "a client that sends after the actor's end still gets the whole reply",
             .proves("connection-3"),
-            arguments: [true, false]
+            arguments: testSize(quick: [true], full: [true, false])
         )
         func lateByte(finishes: Bool) async throws {
             let system = ActorSystem("download")

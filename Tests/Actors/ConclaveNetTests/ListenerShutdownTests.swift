@@ -73,7 +73,13 @@ extension Loopback {
             #expect(await server.exits.next().isNormal)
         }
 
-        @Test("a shutdown waits for output that only the kernel holds", arguments: [true, false], [true, false])
+        @Test(
+            "a shutdown waits for output that only the kernel holds",
+            arguments: testSize(
+                quick: [(true, false), (false, true)],
+                full: [(true, true), (true, false), (false, true), (false, false)]
+            )
+        )
         func unacknowledged(closesOutput: Bool, reads: Bool) async throws {
             let stopped = Inbox<Void>()
             let hooks = Hooks(stopping: { connection, _ in
@@ -118,7 +124,10 @@ extension Loopback {
             return RawClient(connecting: socket).write(200 << 20, timeout: .milliseconds(100))
         }
 
-        @Test("output that a shutdown drops is reported, and no actor is killed", arguments: [true, false])
+        @Test(
+            "output that a shutdown drops is reported, and no actor is killed",
+            arguments: testSize(quick: [true], full: [true, false])
+        )
         func stalled(finishes: Bool) async throws {
             let server = try HookServer()
             let lines = Inbox<LogLine>()

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Foundation
 import SocketTestSupport
 import Testing
@@ -40,7 +41,10 @@ extension Loopback {
         /// Each message lets the connection take a turn.
         private func takeTurns(_ peer: Peer) async { for _ in 0..<200 { await peer.actor.inspect { _ in } } }
 
-        @Test("beyond the shared limit, a client waits until another reads or ends", arguments: [true, false], [0, 3])
+        @Test(
+            "beyond the shared limit, a client waits until another reads or ends",
+            arguments: testSize(quick: [(true, 3), (false, 0)], full: [(true, 0), (true, 3), (false, 0), (false, 3)])
+        )
         func sharedLimit(otherReads: Bool, other: Int) async throws {
             let server = try HookServer(echo, system: system)
             let others = try await connect(4, to: server, writing: 16 << 20)

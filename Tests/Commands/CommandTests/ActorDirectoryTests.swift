@@ -116,7 +116,7 @@ final class ActorDirectoryTests: Sendable {
         #expect(count == 3)
     }
 
-    @Test("the space of deleted actors returns by itself", arguments: [true, false])
+    @Test("the space of deleted actors returns by itself", arguments: testSize(quick: [false], full: [true, false]))
     func space(restarts: Bool) async throws {
         try await run { cluster in
             try await write(60, sizes: [200_000, 0], on: cluster)

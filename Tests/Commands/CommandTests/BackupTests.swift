@@ -105,7 +105,10 @@ import Testing
         await cluster.shutdown()
     }
 
-    @Test("a download moves to disk before short commands copy all its values", arguments: [1, 3])
+    @Test(
+        "a download moves to disk before short commands copy all its values",
+        arguments: testSize(quick: [3], full: [1, 3])
+    )
     func copiedValues(count: Int) async throws {
         let limits = (1...UInt64(count)).map { (NodeID($0), MemoryLimit(totalBytes: 64 << 20)) }
         let cluster = try TestCluster.ofStore(count, memoryLimits: Dictionary(uniqueKeysWithValues: limits))

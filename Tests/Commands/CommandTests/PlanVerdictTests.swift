@@ -41,15 +41,23 @@ import Testing
         return verdict.text
     }
 
-    @Test(
-        "a delay that outlasts the last repair is no failure",
-        arguments: [
-            "1 s slow 1 3 1 h\n1 s slow 2 3 1 h\n2 s heal", "1 s slow-disk 2 2 min\n2 s repair", "1 s slow-disk 2 24 h",
-            "2 s hang-disk 2 20 s", "1 s busy-workers 1 1 h\n1 s busy-workers 2 1 h", "1 s pause 1 24 h",
-            "2 s network 50000000-60000000 us drop 0 duplicate 0 reorder 0 straggle 0",
-        ],
-        [WorkloadKind.register, .store]
-    )
+    private static let delayPlans: [String] = [
+        "1 s slow 1 3 1 h\n1 s slow 2 3 1 h\n2 s heal", "1 s slow-disk 2 2 min\n2 s repair", "1 s slow-disk 2 24 h",
+        "2 s hang-disk 2 20 s", "1 s busy-workers 1 1 h\n1 s busy-workers 2 1 h", "1 s pause 1 24 h",
+        "2 s network 50000000-60000000 us drop 0 duplicate 0 reorder 0 straggle 0",
+    ]
+
+    /// The quick size runs each plan once, with the workloads in turn.
+    private static var longDelays: [(String, WorkloadKind)] {
+        let workloads: [WorkloadKind] = [.register, .store]
+        var rows: [(String, WorkloadKind)] = []
+        for (number, plan) in delayPlans.enumerated() {
+            for workload in testSize(quick: [workloads[number % 2]], full: workloads) { rows.append((plan, workload)) }
+        }
+        return rows
+    }
+
+    @Test("a delay that outlasts the last repair is no failure", arguments: longDelays)
     func longDelay(plan: String, workload: WorkloadKind) throws {
         #expect(try verdict(on: plan, workload).hasPrefix("verdict: PASSED\n"))
     }

@@ -215,7 +215,10 @@ import Testing
         #expect(FileOwnership(of: data + ".old") == before[0])
     }
 
-    @Test("the same command completes a recovery that was interrupted", arguments: 1...14)
+    @Test(
+        "the same command completes a recovery that was interrupted",
+        arguments: testSize(quick: [1, 2, 7, 13, 14], full: Array(1...14))
+    )
     func interrupted(step: Int) async throws {
         let temporary = TemporaryDirectory()
         let path = temporary.path

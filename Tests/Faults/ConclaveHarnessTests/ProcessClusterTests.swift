@@ -221,7 +221,10 @@ struct ProcessClusterTests {
         return ids
     }
 
-    @Test("servers that need a majority to listen restart one by one", arguments: ["invoices", "reads-first"])
+    @Test(
+        "servers that need a majority to listen restart one by one",
+        arguments: testSize(quick: ["reads-first"], full: ["invoices", "reads-first"])
+    )
     func postponedStart(mode: String) async throws {
         try await run(mode) { options in
             // Only the check of types reports its wait.

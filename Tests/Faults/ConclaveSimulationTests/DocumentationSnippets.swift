@@ -109,7 +109,7 @@ import Testing
         let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in Tally() }
         let sum = try simulation.run { try await cluster.submit([5], to: cluster.nodes[0]) }
         #expect(sum == 5)
-        for seed in 0..<100 as Range<UInt64> {
+        for seed in 0..<testSize(quick: 18, full: 100) as Range<UInt64> {
             let simulation = Simulation(seed: seed)
             let cluster = try SimulatedCluster(simulation, nodes: Int(seed % 9) + 1) { _ in Tally() }
             let node = cluster.nodes[Int(seed) / 9 % cluster.nodes.count]

@@ -147,6 +147,7 @@ import Testing
             let (lastAnswered, elected) = try cutOff(seed: seed, clock: -100_000)
             #expect(lastAnswered < elected, "seed \(seed)")
             longest = max(longest, lastAnswered)
+            if !TestSettings.isFull, seed >= 4, longest > .milliseconds(100) { break }
         }
         // The lease was used for a while.
         #expect(longest > .milliseconds(100))

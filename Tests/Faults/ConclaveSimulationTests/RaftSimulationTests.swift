@@ -30,7 +30,7 @@ import Testing
     func repeats() throws {
         var options = RaftRunOptions()
         options.faultPhase = .seconds(5)
-        for seed in 0..<4 as Range<UInt64> {
+        for seed in 0..<testSize(quick: 1, full: 4) as Range<UInt64> {
             let first = try RaftSimulation.run(seed: seed, options)
             #expect(try RaftSimulation.run(seed: seed, options).signature == first.signature)
         }

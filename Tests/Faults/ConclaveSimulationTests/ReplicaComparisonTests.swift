@@ -98,7 +98,7 @@ import Testing
 
     @Test("equal replicas pass, and replicas without a hash are not compared")
     func agrees() throws {
-        for seed in 0..<5 as Range<UInt64> { try run(.none, seed: seed) }
+        for seed in 0..<testSize(quick: 2, full: 5) as Range<UInt64> { try run(.none, seed: seed) }
         try run(.chance, isHashed: false)
     }
 

@@ -102,7 +102,10 @@ import Testing
 
     @Test(
         "P45: three servers start, keep their leases under load, and survive a power cut",
-        arguments: [[400, 400, 400], [1000, 1000, 1000], [0, 1000, 1000]]
+        arguments: testSize(
+            quick: [[400, 400, 400], [0, 1000, 1000]],
+            full: [[400, 400, 400], [1000, 1000, 1000], [0, 1000, 1000]]
+        )
     )
     func threeServers(syncMilliseconds: [Int]) throws {
         for seed in 0..<UInt64(testSize(quick: 1, full: 5)) {

@@ -57,7 +57,7 @@ private final class Embedded {
         let cluster = try Embedded()
         let system = ActorSystem.pauseless("client")
         let client = try cluster.client(in: system)
-        let rounds = 6
+        let rounds = testSize(quick: 2, full: 6)
         for round in 0..<rounds {
             async let answers = withThrowingTaskGroup(of: Int.self) { group in
                 for _ in 0..<50 { group.addTask { try await client.submit([1], timeout: .seconds(20)) } }

@@ -10,7 +10,10 @@ import Testing
 @Suite("Giving space back", .admitted(.realTime), .timeLimit(.minutes(1))) struct ReclamationTests {
     enum Obstacle: CaseIterable { case lowDisk, failedSegment, failedSnapshot }
 
-    @Test("an idle server frees a large segment despite an obstacle", arguments: Obstacle.allCases)
+    @Test(
+        "an idle server frees a large segment despite an obstacle",
+        arguments: testSize(quick: [Obstacle.lowDisk, Obstacle.failedSnapshot], full: Obstacle.allCases)
+    )
     func reclaims(obstacle: Obstacle) async throws {
         let mayShrink = Mutex(false)
         let cluster = try TestCluster(founders: 1, links: .memory, program: { .init(CountingMachine()) }) { settings in

@@ -45,7 +45,10 @@ struct ReplacementTests {
         await cluster.shutdown()
     }
 
-    @Test("P43: a server that has missed a replacement follows it", arguments: [false, true])
+    @Test(
+        "P43: a server that has missed a replacement follows it",
+        arguments: testSize(quick: [true], full: [false, true])
+    )
     func replacedLeader(moves: Bool) async throws {
         let cluster = try await Cluster.overTCP(5)
         let leader = await cluster.settledLeader()

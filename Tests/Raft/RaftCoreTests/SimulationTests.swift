@@ -50,7 +50,10 @@ import Testing
         print("\(servers) servers, \(histories) histories: \(met)")
     }
 
-    @Test("P43: a cluster that reuses ids stays safe while old disks get all messages", arguments: [2, 3])
+    @Test(
+        "P43: a cluster that reuses ids stays safe while old disks get all messages",
+        arguments: testSize(quick: [3], full: [2, 3])
+    )
     func survivesFaultsWithReusedIDs(servers: Int) {
         var replacements = 0
         for seed in Self.seeds {
@@ -91,13 +94,18 @@ import Testing
         .ignoresOutgoingVoters: 54,
     ]
 
+    /// The quick size searches the same seeds, but tries these first.
+    static let shortcuts: [PlantedBug: UInt64] = [.forgetsVote: 143, .trustsLateCompletions: 158]
+
     @Test(
         "the checker detects a planted bug",
         arguments: PlantedBug.allCases.filter { !takesMore.contains($0) && $0.part == .raft }
     )
     func catches(bug: PlantedBug) {
         let first = Self.catchingSeeds[bug] ?? 1
-        for seed in first..<first + 300 {
+        var seeds: [UInt64] = Array(first..<first + 300)
+        if !TestSettings.isFull, let shortcut = Self.shortcuts[bug] { seeds.insert(shortcut, at: 0) }
+        for seed in seeds {
             for servers in [3, 5] {
                 var simulation = Simulation(seed: seed, servers: servers, bug: bug)
                 do {

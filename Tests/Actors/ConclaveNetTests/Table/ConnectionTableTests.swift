@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
 extension Loopback {
@@ -63,7 +64,18 @@ extension Loopback {
             .flood("an echo of a flood"),
         ]
 
-        @Test("each server works, by default or with its option", .timeLimit(.minutes(10)), arguments: ends + flows)
+        /// Variants of other rows. The quick size keeps each kind of server, and each option.
+        private static let variants: Set<String> = [
+            "late answers to a long upload", "large late answers", "an upload after a snapshot",
+            "clients of an echo lag", "an echo of 3 MB beside clients that never read",
+        ]
+
+        private static var rows: [TableRow] {
+            let quickFlows: [TableRow] = flows.filter { !variants.contains($0.testDescription) }
+            return ends + testSize(quick: quickFlows, full: flows)
+        }
+
+        @Test("each server works, by default or with its option", .timeLimit(.minutes(10)), arguments: rows)
         func works(_ row: TableRow) async throws {
             let site = TableSite()
             await #expect(throws: Never.self) { try await row.run(site) }

@@ -93,6 +93,9 @@ struct CrashTests {
             let (violations, met) = history.explore(operationsPerCut: 5)
             #expect(violations.isEmpty, "\(history.testDescription)\n\(violations.prefix(3).joined(separator: "\n"))")
             census.add(met)
+            // The quick size ends as soon as it has met each kind often enough.
+            let hasMetAll = CrashCensus.Kind.allCases.allSatisfy { (census.counts[$0] ?? 0) > 2 }
+            if testSize(quick: hasMetAll, full: false) { break }
         }
         print(census)
         for kind in CrashCensus.Kind.allCases { #expect(census.counts[kind] ?? 0 > 2, "\(kind): \(census)") }

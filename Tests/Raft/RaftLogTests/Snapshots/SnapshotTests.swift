@@ -62,7 +62,7 @@ struct SnapshotTests {
         after.adopt(next, replacingLog: replacingLog)
 
         for cut in 0...steps.count {
-            for share in 0...4 {
+            for share in testSize(quick: [0, 2, 4], full: [0, 1, 2, 3, 4]) {
                 let (disk, log, _) = try prepare()
                 disk.cutPower(atOperation: first + cut)
                 do { try takeSnapshot(disk, log) } catch { #expect(error is LogError) }

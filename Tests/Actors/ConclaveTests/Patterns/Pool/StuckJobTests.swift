@@ -215,7 +215,7 @@ import Testing
     @Test(
         "a worker whose synchronous job hangs is replaced",
         .proves("pool-5"),
-        arguments: [ActorThreads.workers, .ownThread]
+        arguments: testSize(quick: [ActorThreads.workers], full: [ActorThreads.workers, .ownThread])
     )
     func synchronous(threads: ActorThreads) async throws {
         // Only real threads can be abandoned. The test waits for events, however long they take.

@@ -35,7 +35,7 @@ import Testing
     @Test("kills and shutdown timeouts end hung handlers among many stops", arguments: [1, 2, 16])
     func killsAmongStops(workers: Int) async throws {
         let system = ActorSystem("stops", workers: workers, failureOutput: .none)
-        for round in 0..<6 {
+        for round in 0..<testSize(quick: 2, full: 6) {
             let call = HungCall()
             let hung = try system.spawn(options: SpawnOptions(shutdown: .timeout(.milliseconds(30)))) { Puppet() }
             hung.act { _ in call() }

@@ -148,7 +148,10 @@ import Testing
         }
     }
 
-    @Test("the slots stay consistent in every interleaving of workers and the watchdog", arguments: [1, 2])
+    @Test(
+        "the slots stay consistent in every interleaving of workers and the watchdog",
+        arguments: testSize(quick: [1], full: [1, 2])
+    )
     func interleavings(workers: Int) {
         var violations: Set<String> = []
         var seen: Set<WorkerStates.Occupancy> = []

@@ -48,7 +48,9 @@ import Testing
 
     @Test("a group restart continues without a child that hangs", .proves("stop-5"), arguments: Place.allCases)
     func groupRestart(_ place: Place) async throws {
-        for strategy in [SupervisionStrategy.oneForAll, .restForOne] {
+        let strategies: [SupervisionStrategy] = [.oneForAll, .restForOne]
+        let turn = (Place.allCases.firstIndex(of: place) ?? 0) % 2
+        for strategy in testSize(quick: [strategies[turn]], full: strategies) {
             let system = ActorSystem("group", workers: 2, watchdog: place == .receive ? nil : .milliseconds(20))
             let overdue = overdueHandlers(of: system)
             let hang = Hang()
