@@ -49,5 +49,7 @@ struct SlowReaderTests {
         #expect(!budget.take(31, now: 6 * minute))
         #expect(budget.take(100, now: 7 * minute))
         #expect(!budget.take(1, now: 8 * minute))
+        #expect(budget.take(150, now: 8 * minute, overdraftBytes: 200))
+        #expect(!budget.take(51, now: 8 * minute, overdraftBytes: 200))
     }
 }

@@ -18,17 +18,21 @@ package final class SendQueueBudget: Sendable {
     }
 
     private let state: Guarded<State>
+    package let limitBytes: Int
 
-    package init(limitBytes: Int) { state = Guarded(State(freeBytes: limitBytes)) }
+    package init(limitBytes: Int) {
+        self.limitBytes = limitBytes
+        state = Guarded(State(freeBytes: limitBytes))
+    }
 
-    /// Takes nothing and returns false if `bytes` do not fit, unless the caller `mayOverdraw`.
-    package func take(_ bytes: Int, now: UInt64, mayOverdraw: Bool = false) -> Bool {
+    /// Takes nothing and returns false if all queues would exceed the limit by more than `overdraftBytes`.
+    package func take(_ bytes: Int, now: UInt64, overdraftBytes: Int = 0) -> Bool {
         state.withLock { state in
             while let queue = state.lingering.first, queue.until <= now {
                 state.freeBytes += queue.bytes
                 state.lingering.removeFirst()
             }
-            guard bytes <= state.freeBytes || mayOverdraw else { return false }
+            guard bytes - state.freeBytes <= overdraftBytes else { return false }
             state.freeBytes -= bytes
             return true
         }

@@ -89,11 +89,12 @@ extension ClientConnection {
 extension ClientConnection {
     /// Lets the kernel take the output that waits, as far as the budget allows.
     mutating func growSendQueue(_ io: ConnectionIO, _ context: borrowing ShardContext) {
-        // This client may not read before it has written more, and the server reads no more. Both would wait forever.
-        let isForced = mayReadAhead && io.received.count >= service.unreadBytes
+        var overdraft = SendQueue.Overdraft.none
+        if mayReadAhead, io.received.count >= service.unreadBytes { overdraft = .forced }
+        if !mayReadAhead, !io.received.isEmpty { overdraft = .shared }
         let now = context.now.nanoseconds
         do {
-            while !io.outgoing.isEmpty, try sendQueue?.grow(isForced: isForced, now: now) == true {
+            while !io.outgoing.isEmpty, try sendQueue?.grow(overdraft: overdraft, now: now) == true {
                 io.retryOutput()
                 try io.flush()
             }

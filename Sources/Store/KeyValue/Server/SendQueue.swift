@@ -5,6 +5,16 @@ import ConclaveNet
 /// If the connection closes while the kernel has output for it, that output counts for six more minutes. Linux keeps it
 /// about that long for a client that does not read.
 struct SendQueue {
+    /// How far a queue may exceed the budget. A client may not read before it has written more. If the server reads no
+    /// more either, both wait forever.
+    enum Overdraft {
+        case none
+        /// For a client that waits for the shared read-ahead. All queues together may take three times the budget.
+        case shared
+        /// For a client that has reached its own limit for read-ahead: see `forcedBytes`.
+        case forced
+    }
+
     /// How often a connection with a long queue calls `shrinkIfDrained`.
     static let checkInterval = Duration.seconds(1)
     private static let leastBytes = 32 << 10
@@ -24,11 +34,17 @@ struct SendQueue {
     var isLong: Bool { limitBytes > Self.leastBytes }
 
     /// Doubles the limit. Returns false if that is impossible, or would not make the kernel take more.
-    mutating func grow(isForced: Bool, now: UInt64) throws(SocketError) -> Bool {
+    mutating func grow(overdraft: Overdraft, now: UInt64) throws(SocketError) -> Bool {
         // Below half of the limit, the limit does not keep the kernel from reporting free space.
         guard limitBytes < SendQueueBudget.longestQueueBytes, socket.queuedBytes >= limitBytes / 2 else { return false }
-        guard budget.take(limitBytes, now: now, mayOverdraw: isForced) else { return false }
-        if isForced { forcedBytes += limitBytes }
+        let overdraftBytes =
+            switch overdraft {
+            case .none: 0
+            case .shared: budget.limitBytes > .max / 2 ? Int.max : 2 * budget.limitBytes
+            case .forced: Int.max
+            }
+        guard budget.take(limitBytes, now: now, overdraftBytes: overdraftBytes) else { return false }
+        if overdraft == .forced { forcedBytes += limitBytes }
         limitBytes *= 2
         try socket.limitUnsentBytes(to: limitBytes)
         return true
