@@ -21,14 +21,12 @@ struct WakeSeries {
     private var start: UInt64 = 0
     private var lastActor: UInt = 0
 
-    mutating func end() { count = 0 }
-
     /// Records a wake-up, and returns whether it completes a fast series. Reads the time only twice in a series.
     mutating func record(_ actor: UInt, now: () -> UInt64) -> Bool {
         count = exchange(&lastActor, with: actor) == actor ? 1 : count + 1
         if count == 2 { start = now() }
         guard count == Self.length else { return false }
-        end()
+        count = 0
         return now() &- start < Self.longestTime
     }
 }

@@ -10,7 +10,7 @@ import Testing
     private func floods(waking actors: [UInt], gap: UInt64, asksEvery interval: Int = .max) -> [Int] {
         var series = WakeSeries()
         return actors.indices.filter { position in
-            if position % interval == 0 { series.end() }
+            if position % interval == 0 { series = WakeSeries() }
             return series.record(actors[position]) { UInt64(position) * gap }
         }
     }
