@@ -255,7 +255,7 @@ import Testing
         #expect(try WriteAheadLog.identity(on: kept)?.cluster == old)
     }
 
-    @Test("recovery names the kind of the data, and refuses to guess it", arguments: [[], [1], [1, 99]])
+    @Test("recovery names the kind of the data, and refuses to guess it", arguments: [[], [1], [1, 99], [0, 1]])
     func kind(versions: [UInt8]) async throws {
         let temporary = TemporaryDirectory()
         let path = temporary.path
@@ -282,7 +282,8 @@ import Testing
             do { _ = try await recoverCluster(options, ask: decline, write: { _ in }) } catch { text += "\(error)" }
             return text
         }
-        #expect(await output(nil).contains(versions == [1] ? "belongs to the key-value store" : "--kind program"))
+        let owners: [[UInt8]: String] = [[1]: "belongs to the key-value store", [0, 1]: "belongs to a program"]
+        #expect(await output(nil).contains(owners[versions] ?? "--kind program"))
         #expect(await output(.program).contains("belongs to a program"))
     }
 }

@@ -10,7 +10,10 @@ package enum DataKind: String, Sendable {
     /// Nil if the data has no evidence, or evidence of both kinds.
     static func shown(by data: Survivor) throws -> DataKind? {
         if let isReadable = try data.isSnapshotReadable(by: KeyValueMachine()) { return isReadable ? .store : .program }
-        let kinds = Set<DataKind>(try data.commands().map { KeyValueMachine.canApply($0) ? .store : .program })
+        let commands = try data.commands()
+        // An actor cluster begins with version 0, which no store has. Its later commands may by chance read as writes.
+        if commands.first?.first == 0 { return .program }
+        let kinds = Set<DataKind>(commands.map { KeyValueMachine.canApply($0) ? .store : .program })
         return kinds.count == 1 ? kinds.first : nil
     }
 }
