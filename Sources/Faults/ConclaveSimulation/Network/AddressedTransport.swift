@@ -39,8 +39,6 @@ final class AddressedTransport: Transport {
     private static let grace = Duration.seconds(1)
     /// A real transport works on its own actors, so nothing takes effect at once.
     private static let reactionTime = Duration.microseconds(200)
-    /// When a link that has no address yet begins its next attempt.
-    private static let attemptTime = SimulatedNetwork.defaultLinkTimeout / 2
 
     /// Where this transport listens.
     let address: SocketAddress
@@ -187,7 +185,7 @@ final class AddressedTransport: Transport {
     }
 
     private func tryCurrentAddress(of peer: NodeID) {
-        guard let address = link(to: peer)?.addresses.current else { return dial(peer, after: Self.attemptTime) }
+        guard let address = link(to: peer)?.addresses.current else { return dial(peer, after: Backoff.links.maximum) }
         if connect(to: peer, at: address) { return }
         state.withLock { $0.links[peer]?.addresses.attemptFailed() }
         dialAgain(peer)
