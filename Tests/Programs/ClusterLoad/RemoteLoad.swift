@@ -28,19 +28,29 @@ struct RemoteLoad {
         try await rate(milliseconds: milliseconds) { end in
             let echo = try await remoteEchoes(1)[0]
             defer { echo.stop() }
-            var sent = 0
-            while sent % 1024 != 0 || now() < end {
-                try await echo.sendWhenRoom(.add(sent))
-                sent += 1
-            }
-            // An ask fails at once if the queue is full.
-            let (totals, total) = AsyncStream<Int>.makeStream()
-            let listener = try cluster.system.spawn { Listener(total: total) }
-            try await echo.sendWhenRoom(.total(listener))
-            let received = await totals.first { _ in true }
-            guard received == sent else { throw Failure(description: "sent \(sent), received \(received ?? 0)") }
-            return sent
+            return try await stream(to: echo, until: end, burst: 1024, message: { .add($0) }, total: { .total($0) })
         }
+    }
+
+    /// Returns the number of messages, after the receiver has reported the same total.
+    private func stream<Message>(
+        to receiver: ActorRef<Message>,
+        until end: UInt64,
+        burst: Int,
+        message: (Int) -> Message,
+        total request: (ActorRef<Int>) -> Message
+    ) async throws -> Int where Message: Sendable {
+        var sent = 0
+        while sent % burst != 0 || now() < end {
+            try await receiver.sendWhenRoom(message(sent))
+            sent += 1
+        }
+        // An ask fails at once if the queue is full.
+        let (totals, total) = AsyncStream<Int>.makeStream()
+        try await receiver.sendWhenRoom(request(cluster.system.spawn { Listener(total: total) }))
+        let received = await totals.first { _ in true }
+        guard received == sent else { throw Failure(description: "sent \(sent), received \(received ?? 0)") }
+        return sent
     }
 
     func offerCounter() throws { _ = try cluster.singleton("counter") { _ in WordCounter() } }
@@ -51,16 +61,7 @@ struct RemoteLoad {
         let message = WordCounter.Message.add((0..<words).map { "word \($0)" })
         _ = try await counter.ask { .takeCount($0) }
         return try await rate(milliseconds: milliseconds) { end in
-            var sent = 0
-            while sent % 256 != 0 || now() < end {
-                try await counter.sendWhenRoom(message)
-                sent += 1
-            }
-            let (totals, total) = AsyncStream<Int>.makeStream()
-            try await counter.sendWhenRoom(.total(cluster.system.spawn { Listener(total: total) }))
-            let received = await totals.first { _ in true }
-            guard received == sent else { throw Failure(description: "sent \(sent), received \(received ?? 0)") }
-            return sent
+            try await stream(to: counter, until: end, burst: 256, message: { _ in message }, total: { .total($0) })
         }
     }
 

@@ -34,9 +34,9 @@ extension ActorRef {
         defer { NodePool.free(node, thread) }
         var envelope = Envelope()
         envelope.note = note
-        let mark = isMarked ? (node.payload + MessageLayout<Message>.markOffset).load(as: UInt64.self) : nil
+        let mark = BatchProbe(isOn: isMarked).mark(of: node, MessageLayout<Message>.markOffset)
         let message = node.payload.assumingMemoryBound(to: Message.self).move()
-        return makeNode(message, thread, mark: mark ?? BatchProbe.noMark, envelope)
+        return makeNode(message, thread, mark: mark, envelope)
     }
 }
 
