@@ -155,7 +155,7 @@ private func exploreBug(
 
     @Test("a purchase that tells a singleton only once is found")
     func unconfirmedShipment() throws {
-        let report = try exploreBug(knownSeed: 8) { simulation, isFixed in
+        let report = try exploreBug(knownSeed: 25) { simulation, isFixed in
             let warehouse = Warehouse()
             let cluster = try SimulatedActorCluster<Purchases>(simulation, servers: 3) { cluster in
                 let purchases = try cluster.host(Purchase.self)

@@ -56,7 +56,10 @@ import Testing
         #expect(world.attempts.count == 5)
     }
 
-    @Test("a server that stays cut off cancels its work after its grace, or once it is back", arguments: [15, 60])
+    @Test(
+        "a server that stays cut off cancels its work after its grace, or once it is back",
+        arguments: testSize(quick: [15], full: [15, 60])
+    )
     func longPartition(seconds: Int) throws {
         let world = try JobWorld(JobWorld.taking(.seconds(100)))
         try world.start(["a"])

@@ -66,7 +66,7 @@ private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
 
     @Test("the same seed gives the same steps of a workload", arguments: workloads)
     func sameSteps(workload: WorkloadKind) throws {
-        var options = try options(workload, seconds: 5)
+        var options = try options(workload, seconds: testSize(quick: 2, full: 5))
         options.isRepeated = true
         _ = try RaftSimulation.run(seed: 2, options)
     }
