@@ -286,7 +286,12 @@ let package = Package(
         // MARK: Demos
 
         .executableTarget(name: "ConclaveActorBench", dependencies: ["Conclave"], path: "Demos/ActorBench"),
-        .executableTarget(name: "ConclaveSavina", dependencies: ["Conclave"], path: "Demos/Savina"),
+        .executableTarget(
+            name: "ConclaveSavina",
+            dependencies: ["Conclave"],
+            path: "Demos/Savina",
+            exclude: ["README.md"]
+        ),
         .target(name: "ConclaveDemoSupport", path: "Demos/DemoSupport"),
         .executableTarget(
             name: "ConclaveBankDemo",

@@ -1,5 +1,5 @@
 // Fifteen benchmarks after the Savina suite (Imam and Sarkar, 2014). The programs in
-// Scripts/peers/savina send the same messages. The manual's Measurements lists the differences from the original.
+// Scripts/peers/savina send the same messages. README.md lists the differences from the original.
 
 import Conclave
 import Foundation

@@ -3,7 +3,7 @@
 A ratio is the best peer's time divided by Conclave's: above 1, Conclave is faster. Seconds cover the measured part.
 Processor seconds and peak memory cover the whole process, and memory never reads below this script's own.
 
-Sources/Manual/Reference/Measurements.md lists the differences from the original suite. A program's number of messages
+Demos/Savina/README.md lists the differences from the original suite. A program's number of messages
 must not depend on the scheduler, or its row compares unequal work.
 """
 
