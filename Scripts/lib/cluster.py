@@ -1,6 +1,7 @@
 """Starts a test cluster, follows its events, sends commands to it, and cleans up. Uses only the standard library."""
 
 import argparse
+import collections
 import contextlib
 import ctypes
 import json
@@ -163,13 +164,20 @@ def enter_empty_network():
     return f"cannot configure a network here: {done.stderr.strip()}" if done.returncode else None
 
 
+# The ports of the latest clusters. They look free while their servers are down.
+_given_ports = collections.deque(maxlen=100)
+_given_ports_lock = threading.Lock()
+
+
 def free_base_port(nodes=3):
     """A random first client port. All ports of a cluster are free and below the range for outgoing connections."""
-    for _ in range(100):
-        base = random.randrange(20000, 30000)
-        ports = [base + offset for offset in range(nodes)] + [base + 100 + offset for offset in range(nodes)]
-        if all(is_free(port) for port in ports):
-            return base
+    with _given_ports_lock:
+        for _ in range(100):
+            base = random.randrange(20000, 30000)
+            ports = {base + offset for offset in range(nodes)} | {base + 100 + offset for offset in range(nodes)}
+            if all(map(ports.isdisjoint, _given_ports)) and all(map(is_free, ports)):
+                _given_ports.append(ports)
+                return base
     raise ToolMissing("free ports between 20000 and 30000")
 
 

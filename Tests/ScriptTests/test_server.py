@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Scripts" / "lib"))
-from cluster import CheckFailed, eventually
+from cluster import CheckFailed, eventually, free_base_port
 from server import Server
 
 
@@ -15,6 +15,11 @@ class ServerTests(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.log = Path(folder.name, "server-1.log")
+
+    def test_clusters_that_do_not_run_yet_get_different_ports(self):
+        bases = [free_base_port(9) for _ in range(100)]
+        ports = [base + shift + offset for base in bases for shift in (0, 100) for offset in range(9)]
+        self.assertEqual(len(set(ports)), len(ports))
 
     def test_a_failed_check_leaves_no_process(self):
         with self.assertRaises(CheckFailed), Server(["sleep", "1000"]) as server:
