@@ -81,7 +81,7 @@ final class MailLoad: Sendable {
 
     /// Sends until `finish`, or until the server refuses a message.
     func startSending() throws {
-        let sums = try cluster.reference(to: Sum.self)
+        let sums = try cluster.host(Sum.self)
         let clerk = try cluster.singleton("clerk", of: Int.self)
         start { [journal] in
             for count in 0... {
@@ -142,7 +142,7 @@ final class MailLoad: Sendable {
     }
 
     func total() async throws -> Figures {
-        let sums = try cluster.reference(to: Sum.self)
+        let sums = try cluster.host(Sum.self)
         var all = Sum.Total()
         for number in 0..<Sum.keyCount {
             let total = try await sums.ask(Sum.key(of: number), timeout: DurableLoad.timeout) { .total($0) }
