@@ -67,7 +67,8 @@ def start_server(program: str, number: int, addresses: Sequence[str], folder: Pa
 
 
 def usage_of(server: LoadServer) -> Figures:
-    """One sample for `growth_failures`."""
+    """One sample for `growth_failures`. It leaves out the heap's free pages, which grow for minutes without a leak."""
+    server.ask("trim")
     return {"megabytes": memory_bytes(server.process.pid) / 1e6,
             "descriptors": len(os.listdir(f"/proc/{server.process.pid}/fd")),
             "actors": server.ask("status")["actors"]}

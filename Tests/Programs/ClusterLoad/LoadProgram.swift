@@ -52,13 +52,24 @@ func serveCommands(_ run: (_ command: String, _ numbers: [Int]) async throws -> 
     while let words = readLine()?.split(separator: " ") {
         let answer: Data
         do {
-            let figures = try await run(String(words.first ?? ""), words.compactMap { Int($0) })
+            let command = String(words.first ?? "")
+            let figures = command == "trim" ? try trimHeap() : try await run(command, words.compactMap { Int($0) })
             answer = try JSONEncoder().encode(figures)
         } catch {
             answer = try JSONEncoder().encode(["error": "\(error)"])
         }
         FileHandle.standardOutput.write(answer + [UInt8(ascii: "\n")])
     }
+}
+
+/// Releases the free pages of glibc's heap.
+private func trimHeap() throws -> Figures {
+    guard let symbol = dlsym(dlopen(nil, RTLD_NOW), "malloc_trim") else {
+        throw Failure(description: "this system has no malloc_trim")
+    }
+    // SAFETY: glibc declares `int malloc_trim(size_t)`.
+    _ = unsafeBitCast(symbol, to: (@convention(c) (Int) -> Int32).self)(0)
+    return [:]
 }
 
 extension ActorSystem {
