@@ -40,7 +40,9 @@ import Testing
             journal.note("message")
             isInTask.note(withUnsafeCurrentTask { $0 != nil })
         }
-        #expect(await isInTask.first(1) == [kind == .asynchronous || kind == .lentThread])
+        let facts = await isInTask.first(1)
+        // A key's handler has a task-local value, for which a runtime before Swift 6.3 needs an `InlineTask`.
+        if kind != .keyed { #expect(facts == [kind == .asynchronous || kind == .lentThread]) }
         // An agent starts from a value.
         let expected = kind == .agent ? ["message"] : ["started", "message"]
         #expect(specimen.journal.entries.filter { $0 != "flushed" } == expected)
