@@ -51,9 +51,7 @@ final class GracefulStop: Sendable {
 
         // 3. The server leaves. Only messages that are on their way get more than a lease.
         await limit.wait(in: .membership, patience: local.times.lease) { await self.take(.leave) }
-        await limit.wait(in: .membership) {
-            try? await self.durable.owner.ask(timeout: .never) { .announceShutdown($0) }
-        }
+        await limit.wait(in: .membership) { await self.closeRoutersOfPeers() }
         await flushConnections()
         await limit.wait(in: .membership, patience: local.times.lease) { await self.take(.passLeadership) }
     }
@@ -128,6 +126,14 @@ final class GracefulStop: Sendable {
             return status.isOpen(owner)
         }
         return placement.candidates.contains { ownership.membership(epoch: $0).map(status.isOpen) == true }
+    }
+
+    /// Returns when no peer has a call in flight to the durable actors here, or sends another one.
+    private func closeRoutersOfPeers() async {
+        do { try await durable.owner.ask(timeout: .never) { .announceShutdown($0) } } catch { return }
+        // A router forgets the notice when its proxy of the service ends. If the association still lasted, a router
+        // that has not applied the `leave` yet would send its waiting calls here. Releases up to 0.8.0 do that too.
+        parts.links.remote.withholdEnd(of: Packet.service)
     }
 
     // MARK: Connections

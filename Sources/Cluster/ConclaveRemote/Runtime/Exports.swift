@@ -137,6 +137,11 @@ final class Exports: Sendable {
         if replaced == nil { session.post(.down(export: number, .noProcess), .afterAll) }
     }
 
+    func forgetWatchers(of number: UInt64) {
+        // The sessions are not released under the lock.
+        _ = state.withLock { state in state.find(number).map { exchange(&$0.watchers, with: []) } }
+    }
+
     private func remove(_ number: UInt64, _ reason: ExitReason) {
         guard let export = state.withLock({ $0.remove(number) }), !export.watchers.isEmpty else { return }
         for (session, number) in export.watchers {

@@ -1,7 +1,8 @@
-import ConclaveCluster
-import ConclaveSimulation
 import ConclaveTestSupport
 import Testing
+
+@testable import ConclaveCluster
+@testable import ConclaveSimulation
 
 /// The order of a graceful stop, and what its peers see. All times are virtual.
 @Suite(.admitted(.computing)) struct StopOrderTests {
@@ -44,6 +45,33 @@ import Testing
             await stop
         }
         #expect(try world.stored() == 400)
+    }
+
+    @Test("a stop loses no message of a peer that learns late of the move", .proves("durable-12"))
+    func latePeer() throws {
+        let world = try World(3)
+        let leader = try world.leader
+        let late = leader % 3 + 1
+        let stopping = try world.cluster(late % 3 + 1)
+        world[late].add(12)
+        try world.simulation.advance(by: .milliseconds(100))
+        // Only Raft's link, so that the actors still reach each other.
+        world.servers.networks[0].cut(from: NodeID(leader), to: NodeID(late))
+        // On real threads, time passes between the end of the packet service and that of the connections.
+        let owner = ActorHandle(stopping.actors.durable.owner).untyped
+        _ = try stopping.system.spawn(under: owner, options: SpawnOptions()) { [tally = world.tally] in
+            Worker(tally: tally, hook: .milliseconds(50))
+        }
+        try world.end(.stop, [stopping.id.rawValue]) {
+            // After the notice of the stop. A refused call would keep its shard closed until the move is known.
+            await world.simulation.sleep(for: .milliseconds(20))
+            for number in 0..<200 {
+                try await world[late].ledgers?.sendWhenRoom(.to("k\(number % 12)", .add))
+                await world.simulation.sleep(for: .milliseconds(1))
+            }
+        }
+        world.servers.heal()
+        #expect(try world.stored() == 212)
     }
 
     @Test("an idle singleton moves at once, while another has a backlog", .proves("unique-19"))
