@@ -120,7 +120,8 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
         }
     }
 
-    package var memoryBytes: Int { store.memoryBytes }
+    /// A simulation leaves out the tables. Their size depends on the process's hashes, and would move its snapshots.
+    package var memoryBytes: Int { sharedState.probe == nil ? store.memoryBytes : store.dataBytes }
 
     package var contentHash: UInt64? { store.contentHash }
 

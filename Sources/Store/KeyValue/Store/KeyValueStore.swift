@@ -43,6 +43,7 @@ package struct KeyValueStore: Sendable {
     package var revision: UInt64 { history.revision }
 
     package var memoryBytes: Int { pairs.memoryBytes }
+    var dataBytes: Int { pairs.dataBytes }
 
     /// Applies the writes of an encoded batch in order, up to the first `requireUnchanged` that fails.
     /// - Parameter wantsReplies: false if no client waits. Then the result is empty.
