@@ -25,6 +25,7 @@ private struct RouterWorld {
         case settled, givenUpAtSuspension, keptAtSuspension, givenUpLate, drainWaits, drainGivesUp, cancelled
     }
 
+    var processes = Self.servers
     var core: RouterCore
     var budget: CallBudget
     var now: Nanoseconds = 0
@@ -41,6 +42,7 @@ private struct RouterWorld {
     var reached: Set<Situation> = []
     /// The servers that have announced their stop, and wait for `settle`.
     private var draining: Set<ServerProcess> = []
+    /// The processes that have announced their stop, and no longer wait.
     private var settled: Set<ServerProcess> = []
     /// By a shard's former epoch: its owner, and when the router learned of the move.
     private var moves: [UInt64: (owner: UInt64, time: Nanoseconds)] = [:]
@@ -69,7 +71,7 @@ private struct RouterWorld {
     var inFlightCount: Int { atOwner.values.joined().count }
 
     mutating func place(on hosts: [UInt64]) throws {
-        let epochs = ownership.memberships.filter { hosts.contains($0.process) }.map(\.epoch)
+        let epochs = ownership.memberships.filter { hosts.contains($0.server.rawValue) }.map(\.epoch)
         shards.kinds[try ClusterName("k"), default: .init()].hosts = epochs
         shards.follow(ownership, counter: &counter)
     }
@@ -107,14 +109,20 @@ private struct RouterWorld {
         guard ownership.membership(of: server.server)?.phase == .active else { return }
         setPhase(.retiring, of: server)
         core.recordShutdown(of: server)
-        if linked.contains(server) { draining.insert(server) }
+        if linked.contains(server) { draining.insert(server) } else { settled.insert(server) }
     }
 
-    mutating func rejoin(_ server: ServerProcess) throws {
+    /// A server that has stopped returns as a new process.
+    mutating func rejoin(_ index: Int) throws {
+        var server = processes[index]
         guard ownership.membership(of: server.server)?.phase != .active else { return }
-        if draining.contains(server) || settled.contains(server) { disconnect(server) }
-        counter += 1
         ownership.memberships.removeAll { $0.holder == server }
+        if draining.contains(server) || settled.contains(server) {
+            disconnect(server)
+            server = ServerProcess(server: server.server, process: server.process + 3)
+            processes[index] = server
+        }
+        counter += 1
         ownership.memberships.append(
             MembershipEntry(server: server.server, process: server.process, epoch: counter, leaseNanoseconds: 2000)
         )
@@ -203,7 +211,7 @@ private struct RouterWorld {
     mutating func answerAll() {
         endBatch()
         while inFlightCount > 0 {
-            for server in Self.servers { answer(.max, at: server) }
+            for server in processes { answer(.max, at: server) }
             endBatch()
         }
     }
@@ -211,8 +219,7 @@ private struct RouterWorld {
     mutating func disconnect(_ server: ServerProcess) {
         guard linked.remove(server) != nil else { return }
         atOwner[server] = nil
-        draining.remove(server)
-        settled.remove(server)
+        if draining.remove(server) != nil { settled.insert(server) }
         core.disconnected(from: server)
     }
 
@@ -230,7 +237,8 @@ private struct RouterWorld {
                 #expect(cancelled.isDisjoint(with: calls.map(\.call.number)), "a cancelled ask is not sent")
                 atOwner[server, default: []] += calls
             case .connect(let server):
-                if !unreachable.contains(server), linked.insert(server).inserted { core.connected(to: server) }
+                guard processes.contains(server), !unreachable.contains(server) else { continue }
+                if linked.insert(server).inserted { core.connected(to: server) }
             case .accept: releasedCount += 1
             case .settle(let server):
                 #expect(draining.remove(server) != nil)
@@ -275,7 +283,7 @@ private struct RouterWorld {
             for _ in 0..<600 { try step(&world, &random) }
             world.endBatch()
             world.unreachable = []
-            for server in RouterWorld.servers { try world.rejoin(server) }
+            for index in world.processes.indices { try world.rejoin(index) }
             try world.place(on: [1, 2, 3])
             world.follow()
             world.answerAll()
@@ -288,7 +296,8 @@ private struct RouterWorld {
     }
 
     private func step(_ world: inout RouterWorld, _ random: inout TestRandom) throws {
-        let server = RouterWorld.servers[random.below(3)]
+        let index = random.below(3)
+        let server = world.processes[index]
         switch random.below(212) {
         case 0..<80:
             let share = random.below(2)
@@ -311,10 +320,30 @@ private struct RouterWorld {
         case 196..<198: world.unreachable.formSymmetricDifference([server])
         case 198..<200: world.drain(server)
         case 200..<202: world.setPhase(.suspended, of: server)
-        case 202..<207: try world.rejoin(server)
+        case 202..<207: try world.rejoin(index)
         case 207..<211: world.cancelWaitingAsks()
         default: world.drainRouter(hasMajority: random.below(3) > 0, hasFailed: random.below(8) == 0)
         }
+    }
+
+    @Test("a process that stops gets no call on a new connection", .proves("durable-12"))
+    func reconnectionDuringStop() throws {
+        var world = try RouterWorld()
+        let stopping = world.processes[1]
+        try world.place(on: [2])
+        world.follow()
+        try world.call("a")
+        world.answerAll()
+        world.drain(stopping)
+        world.endBatch()
+        world.disconnect(stopping)
+        try world.call("a", by: .sendWhenRoom)
+        world.endBatch()
+        #expect(world.linked == [])
+        try world.place(on: [3])
+        world.follow()
+        world.answerAll()
+        #expect(world.applied.count == 2)
     }
 
     @Test("large messages for one key are refused at its limit of bytes")

@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveClusterState
+import RaftCore
 
 /// Decides where and when a server's calls go, and keeps each until it has an outcome. A pure value.
 ///
@@ -28,7 +29,7 @@ struct RouterCore {
         let server: ServerProcess
         var calls: [RoutedCall] = []
         /// The server stops.
-        var isClosed = false
+        var isClosed: Bool
         var needsSettled = false
     }
 
@@ -50,6 +51,8 @@ struct RouterCore {
     /// Invariant: has each route whose waiting calls are free to leave.
     private var changed: [RouteID] = []
     private var links: [Link] = []
+    /// Each server's last process that has announced its stop. It gets no further call, even on a new connection.
+    private var stopping: [NodeID: ServerProcess] = [:]
     /// The owners without a link that calls have needed since the last `dispatch`.
     private var unlinked: [ServerProcess] = []
     /// Set once this server stops.
@@ -138,7 +141,7 @@ struct RouterCore {
 
     mutating func connected(to server: ServerProcess) {
         precondition(link(to: server) == nil, "a server has two links")
-        links.append(Link(server: server))
+        links.append(Link(server: server, isClosed: stopping[server.server] == server))
         changed = busyRoutes
     }
 
@@ -148,6 +151,7 @@ struct RouterCore {
     }
 
     mutating func recordShutdown(of server: ServerProcess) {
+        stopping[server.server] = server
         guard let index = link(to: server) else { return }
         links[index].isClosed = true
         links[index].needsSettled = true
@@ -312,7 +316,7 @@ struct RouterCore {
 
     private mutating func requestMissingLink(owner epoch: UInt64) {
         guard let server = ownership.membership(epoch: epoch)?.holder, link(to: server) == nil else { return }
-        if !unlinked.contains(server) { unlinked.append(server) }
+        if stopping[server.server] != server, !unlinked.contains(server) { unlinked.append(server) }
     }
 
     /// Gives a route of its own to each key that has an accepted call in flight, and returns these routes. Such a call
