@@ -21,13 +21,15 @@ final class InlineTask: TaskExecutor, @unchecked Sendable {
     // SAFETY: the task is never suspended, so only the thread that makes it enqueues a job.
     private var job: UnownedJob?
 
-    fileprivate static var isNeeded: Bool {
+    static var isRuntimeFaulty: Bool {
         // On Apple's platforms, the runtime is a part of the operating system.
         #if compiler(>=6.3)
             if #available(macOS 26.4, iOS 26.4, *) { return false }
         #endif
-        return withUnsafeCurrentTask { $0 == nil }
+        return true
     }
+
+    fileprivate static var isNeeded: Bool { isRuntimeFaulty && withUnsafeCurrentTask { $0 == nil } }
 
     /// Returns when `body` has returned. The task inherits the thread's task-local values and its priority.
     static func run(_ body: () -> Void) {

@@ -40,9 +40,9 @@ import Testing
             journal.note("message")
             isInTask.note(withUnsafeCurrentTask { $0 != nil })
         }
-        let facts = await isInTask.first(1)
         // A key's handler has a task-local value, for which a runtime before Swift 6.3 needs an `InlineTask`.
-        if kind != .keyed { #expect(facts == [kind == .asynchronous || kind == .lentThread]) }
+        let needsTask = kind == .asynchronous || kind == .lentThread || (kind == .keyed && InlineTask.isRuntimeFaulty)
+        #expect(await isInTask.first(1) == [needsTask])
         // An agent starts from a value.
         let expected = kind == .agent ? ["message"] : ["started", "message"]
         #expect(specimen.journal.entries.filter { $0 != "flushed" } == expected)
