@@ -8,7 +8,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from cluster import ROOT, ToolMissing, check, eventually, require_tool, say
+from cluster import ROOT, CheckFailed, OutOfTime, ToolMissing, check, eventually, require_tool, say
 from server import Server
 
 COMMITS = {"0.1.0": "24722d5", "0.2.0": "714f3e8", "0.3.0": "0a85742", "0.4.0": "c386541", "0.5.0": "50a9e24",
@@ -77,9 +77,13 @@ def check_refusal(server: Server, release: str) -> None:
 
 @contextlib.contextmanager
 def work_folder(keep: bool) -> Iterator[Path]:
+    """A temporary folder. It also stays after a failure, because it has the servers' logs."""
     folder = Path(tempfile.mkdtemp(prefix="conclave-release-"))
     try:
         yield folder
+    except (CheckFailed, OutOfTime):
+        keep = True
+        raise
     finally:
         if keep:
             say(f"data kept in {folder}")
