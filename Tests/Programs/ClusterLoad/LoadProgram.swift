@@ -62,7 +62,7 @@ func serveCommands(_ run: (_ command: String, _ numbers: [Int]) async throws -> 
     }
 }
 
-/// Releases the free pages of glibc's heap.
+/// Releases the free pages of glibc's heap. This file also builds with releases that have no `Allocator`.
 private func trimHeap() throws -> Figures {
     guard let symbol = dlsym(dlopen(nil, RTLD_NOW), "malloc_trim") else {
         throw Failure(description: "this system has no malloc_trim")

@@ -94,6 +94,7 @@ final class MailLoad: Sendable {
                         try await sums.sendWhenRoom(.to(Sum.key(of: number), .add(number, nil)))
                     }
                     journal.note("accepted \(number)")
+                    // This sets the rate of the load.
                     try await Task.sleep(for: .milliseconds(2))
                 } catch {
                     break

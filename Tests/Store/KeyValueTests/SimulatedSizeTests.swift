@@ -15,7 +15,7 @@ import Testing
         func restored(_ store: KeyValueStore) {}
     }
 
-    private func shard(of key: Bytes) -> UInt64 { key.withUnsafeBytes { Keyspace.hash($0) >> 54 } }
+    private func shard(of key: Bytes) -> UInt64 { key.withUnsafeBytes(Keyspace.hash) >> (64 - Keyspace.shardBits) }
 
     private func size(of keys: [Bytes], probe: Probe?) throws -> Int {
         var machine = KeyValueMachine(sharedState: SharedStoreState(probe: probe))

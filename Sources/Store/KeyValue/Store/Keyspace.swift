@@ -14,7 +14,7 @@ struct Keyspace: Sendable {
         var isOccupied: Bool { slot != nil }
     }
 
-    private static let shardBits: UInt64 = 10
+    static let shardBits: UInt64 = 10
     private var shards = [PairTable](repeating: PairTable(), count: 1 << shardBits)
     private(set) var deadlines = DeadlineIndex()
     private(set) var count = 0
