@@ -18,8 +18,10 @@ final class TestSteps: Scheduler {
 
     func shutdown() async {}
 
-    /// Runs until no task is ready.
+    /// Runs until no task is ready. A count limits each batch, so that a preempted thread does not end one early.
     func settle() {
+        SimulatedThread.enter(messagesPerBatch: 256)
+        defer { SimulatedThread.leave() }
         while let next = ready.withLock({ $0.isEmpty ? nil : $0.removeFirst() }) {
             switch next {
             case .cell(let cell): if cell.runBatch() { schedule(cell) }
