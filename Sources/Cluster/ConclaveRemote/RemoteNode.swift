@@ -114,7 +114,7 @@ package final class RemoteNode: Sendable {
 
 /// Supervises the transport, and an actor for each server that is or was a peer.
 private struct NodeBehavior: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         case setPeers([NodeID: HostAddress])
     }
 

@@ -4,7 +4,7 @@ import Conclave
 ///
 /// The unit of work is a batch of messages: its requests share one timer, and one message to the server.
 struct ClientActor: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         case call(ClientCall)
         case answered(ClientRequests.Attempt, Result<any Sendable, RaftError>)
         case registered(Result<SessionID, RaftError>)

@@ -2,7 +2,7 @@ import Conclave
 
 /// Makes one membership change, then stops. A child of the client's actor, so it also stops with the client.
 struct MembershipChange: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         case answered(AdminError?)
         case pauseOver
         case timeOver

@@ -4,7 +4,7 @@ import ConclaveRaft
 /// Makes keys expire without traffic. When a deadline has passed, the leader's expirer proposes an empty batch, whose
 /// stamp advances the store's time. While no key has a deadline, it has no timer.
 struct Expirer: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         case check
         case proposalEnded(wasApplied: Bool)
     }

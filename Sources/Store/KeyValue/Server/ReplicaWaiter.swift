@@ -7,7 +7,7 @@ import RaftCore
 ///
 /// It polls, so that replication does no extra work while no client waits.
 struct ReplicaWaiter: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         case ask
         /// Nil if no leader has answered.
         case answered(ReplicationProgress?)

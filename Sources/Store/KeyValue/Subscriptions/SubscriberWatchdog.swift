@@ -6,7 +6,7 @@ import ConclaveRaft
 /// The test is a linearizable read of this server's own store. It fails if the server is partitioned, removed, far
 /// behind, or out of disk space. While there are no subscribers, the watchdog has no timer.
 struct SubscriberWatchdog: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         case subscriberArrived
         case check
         case checked(isCurrent: Bool)

@@ -318,6 +318,18 @@ import Testing
         #expect(found == [[40_000], [10, 20_000], [20_001, 30]])
     }
 
+    @Test("a packet travels as plain bytes, as all releases expect", arguments: [0, 1, 300, 70_000])
+    func packetBytes(count: Int) throws {
+        let bytes = [UInt8](repeating: 200, count: count)
+        var packet: [UInt8] = []
+        var plain: [UInt8] = []
+        try WireFormat.encode(EncodedPacket(bytes), into: &packet, limit: .max, context: nil)
+        try WireFormat.encode(bytes, into: &plain, limit: .max, context: nil)
+        #expect(packet == plain)
+        let read = try plain.withUnsafeBytes { try WireFormat.decode(EncodedPacket.self, from: $0, context: nil) }
+        #expect(read.bytes == bytes)
+    }
+
     @Test("a small state has a short log, and a large one has few snapshots")
     func shortLog() throws {
         let policy = try ActorClusterOptions(directory: "", isNewCluster: true).raftOptions().consensus.snapshotPolicy

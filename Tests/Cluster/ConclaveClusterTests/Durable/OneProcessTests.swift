@@ -190,7 +190,8 @@ import Testing
         try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
         let first = try await runReadme()
         #expect(first.count == 2 && first[0].contains("bank-data had no data") && first[1] == "true 90", "\(first)")
-        #expect(try await runReadme() == ["true 80"])
+        let second = try await runReadme()
+        #expect(second == ["true 80"], "\(second)")
     }
 
     /// The lines of standard error and standard output.

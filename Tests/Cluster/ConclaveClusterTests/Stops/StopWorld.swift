@@ -71,12 +71,17 @@ struct StopWorld: Sendable {
         func add(_ count: Int) { for number in 0..<count { ledgers?.send(.add, to: "k\(number % 12)") } }
     }
 
-    let simulation = Simulation(seed: 1)
+    let simulation: Simulation
     let servers: SimulatedActorCluster<Program>
     /// It has the messages that the log reports as "dropped".
     let tally = Tally()
 
-    init(_ count: Int, _ setUp: @escaping @Sendable (ActorCluster, Tally) async throws -> Program) throws {
+    init(
+        _ count: Int,
+        seed: UInt64 = 1,
+        _ setUp: @escaping @Sendable (ActorCluster, Tally) async throws -> Program
+    ) throws {
+        simulation = Simulation(seed: seed)
         servers = try SimulatedActorCluster(simulation, servers: count) { [simulation, tally] cluster in
             cluster.system.onLog(from: .warning) { line in
                 if line.fields["event"] == "messagesDropped" {

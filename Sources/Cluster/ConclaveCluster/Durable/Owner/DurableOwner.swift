@@ -9,7 +9,7 @@ import RaftCore
 ///
 /// It never calls a handler or a coder. `TurnRunners` do that.
 struct DurableOwner: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         /// This server's router, before its first call.
         case router(ActorRef<DurableRouter.Message>)
         case host(ClusterName, HostedKind, turns: WorkCounter)

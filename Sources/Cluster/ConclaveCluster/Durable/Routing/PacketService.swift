@@ -5,7 +5,7 @@ import RaftCore
 
 /// Passes the packets of the other servers to this server's owner and router.
 struct PacketService: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         case packet([UInt8])
         /// It shares the mailbox with the packets, so that the owner gets it after the connection's last calls.
         case remote(RemoteEvent)
@@ -53,9 +53,23 @@ struct PacketQueue {
         packets += packet.encoded(from: sender, to: receiver.process, at: time)
     }
 
-    mutating func flush(to packetService: ActorRef<[UInt8]>) {
-        while let packet = packets.first, packetService.offer(packet) == nil { packets.removeFirst() }
+    mutating func flush(to packetService: ActorRef<EncodedPacket>) {
+        while let bytes = packets.first, packetService.offer(EncodedPacket(bytes)) == nil { packets.removeFirst() }
         if packets.isEmpty { packets = [] }
+    }
+}
+
+/// It travels as plain bytes. Its loss is routine, because a router repeats or reports calls without an outcome.
+struct EncodedPacket: Codable, RoutineMessage, Sendable {
+    let bytes: [UInt8]
+
+    init(_ bytes: [UInt8]) { self.bytes = bytes }
+
+    init(from decoder: any Decoder) throws { bytes = try decoder.singleValueContainer().decode([UInt8].self) }
+
+    func encode(to encoder: any Encoder) throws {
+        var container = encoder.singleValueContainer()
+        try container.encode(bytes)
     }
 }
 
@@ -70,7 +84,7 @@ extension LocalReplica {
 }
 
 extension PeerLinks {
-    func packetService(at server: NodeID) -> ActorRef<[UInt8]> {
-        remote.service(Packet.service, at: server, of: [UInt8].self)
+    func packetService(at server: NodeID) -> ActorRef<EncodedPacket> {
+        remote.service(Packet.service, at: server, of: EncodedPacket.self)
     }
 }
