@@ -21,7 +21,7 @@ extension DurableInspection: Scan {}
 /// the program's own work does not wait behind it. It keeps about 90 bytes for each actor, and two scans exist while
 /// the newer one is made.
 struct SharedScan<Value: Scan>: Behavior {
-    enum Message: Sendable {
+    enum Message: RoutineMessage, Sendable {
         case get(Reply<Value>)
         case finished(Result<Value, any Error>)
         /// Later questions must see a change that was just made.

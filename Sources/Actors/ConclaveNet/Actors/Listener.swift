@@ -166,7 +166,7 @@ public enum ListenerEvent: Sendable {
 }
 
 /// A message that only a listener sends, to itself.
-public struct ListenerMessage: Sendable {
+public struct ListenerMessage: RoutineMessage, Sendable {
     enum Event {
         case socketReady
         case retry

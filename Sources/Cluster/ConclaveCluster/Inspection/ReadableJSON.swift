@@ -18,11 +18,11 @@ package struct ReadableJSON: Behavior {
         let bytes: [UInt8]
     }
 
-    package enum Message: Sendable {
+    package enum Message: RoutineMessage, Sendable {
         /// The reply is nil if the stored form must be shown.
         case show(Value, Reply<ShownValue?>)
-        case ended(ActorRef<Void>, isNormal: Bool)
-        case overdue(ActorRef<Void>)
+        case ended(ActorRef<Begin>, isNormal: Bool)
+        case overdue(ActorRef<Begin>)
     }
 
     private final class Output: Sendable { let json = Mutex<ShownValue?>(nil) }
@@ -31,7 +31,7 @@ package struct ReadableJSON: Behavior {
         let read: @Sendable () -> ShownValue?
         let output: Output
 
-        func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {
+        func receive(_ message: consuming Begin, _ context: borrowing Context<Begin>) {
             let json = read()
             output.json.withLock { $0 = json }
             context.stop()
@@ -49,7 +49,7 @@ package struct ReadableJSON: Behavior {
     private var guardedSystem: ActorSystem?
     private var waiting: [(value: Value, reply: Reply<ShownValue?>)] = []
     /// Works on the first of `waiting`.
-    private var current: (worker: ActorRef<Void>, output: Output, timer: ActorTimer)?
+    private var current: (worker: ActorRef<Begin>, output: Output, timer: ActorTimer)?
     /// The values whose code has trapped or has not returned.
     private var failed: Set<Value> = []
 
@@ -88,7 +88,7 @@ package struct ReadableJSON: Behavior {
         }
         context.monitor(worker) { .ended(worker, isNormal: $0.isNormal) }
         current = (worker, output, context.after(Self.timeout, send: .overdue(worker)))
-        worker.send(())
+        worker.send(Begin())
         return true
     }
 
@@ -104,7 +104,7 @@ package struct ReadableJSON: Behavior {
         return { type.shownState(StoredState(version: version, bytes: value.bytes)) }
     }
 
-    private mutating func finish(_ worker: ActorRef<Void>, hasFailed: Bool, _ context: borrowing Context<Message>) {
+    private mutating func finish(_ worker: ActorRef<Begin>, hasFailed: Bool, _ context: borrowing Context<Message>) {
         guard let current, current.worker == worker else { return }
         context.cancel(current.timer)
         self.current = nil

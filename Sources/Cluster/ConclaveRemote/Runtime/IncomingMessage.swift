@@ -151,7 +151,10 @@ final class IncomingMessage: @unchecked Sendable {
     private func finishWithoutRecipient() {
         dropReplies(isMessage ? .noProcess : .unanswered) { _ in true }
         guard isMessage else { return recordLate() }
-        session.directory.root.recordDeadLetter(for: "the ended actor \(header.target)", of: Any.self, .noProcess)
+        // Smaller numbers are services, which get only the cluster's own messages.
+        if header.target > UInt8.max {
+            session.directory.root.recordDeadLetter(for: "the ended actor \(header.target)", of: Any.self, .noProcess)
+        }
         returnCredit()
     }
 

@@ -38,6 +38,22 @@ import Testing
         }
     }
 
+    @Test("a shutdown that is cut short does not count stored work as dropped", .proves("stop-10"), arguments: [1, 3])
+    func storedWork(servers: Int) throws {
+        for seed in 1...UInt64(testSize(quick: 25, full: 100)) {
+            let warnings = Warnings()
+            let world = try warnings.world(servers, seed: seed)
+            let ledgers = try #require(world[1].ledgers)
+            let system = try world.cluster(1).system
+            try world.simulation.run {
+                for key in ["k0", "k1", "k2"] { ledgers.send(.start, to: key) }
+                for key in ["k0", "k1", "k2"] { _ = try await ledgers.ask(key) { .book($0) } }
+                await system.shutdown(within: .microseconds(seed % 5 * seed * 200))
+            }
+            #expect(warnings.texts == [], "seed \(seed)")
+        }
+    }
+
     @Test("the program's messages in the mailbox of an ending router are reported", .proves("stop-10"))
     func routersMailbox() throws {
         let warnings = Warnings()

@@ -22,7 +22,7 @@ struct JobRunner: Behavior {
 
     struct Worker {
         let claim: RunningClaim
-        let actor: ActorRef<JobWorker.Begin>
+        let actor: ActorRef<Begin>
         var timer: ActorTimer
         /// Whether a surprise delays its cancellation.
         var isCancelledLate = false
@@ -211,7 +211,7 @@ struct JobRunner: Behavior {
 
     /// While a server is missing, a second one must not fail: that could end the majority.
     private mutating func spawn(_ worker: JobWorker, _ context: borrowing Context<Message>) throws
-        -> ActorRef<JobWorker.Begin>
+        -> ActorRef<Begin>
     {
         guard context.system.forgoesTrapIsolation,
             worker.claim.record.needsIsolation || replica.memberStatus(replica.view.content.ownership).isAnyAbsent

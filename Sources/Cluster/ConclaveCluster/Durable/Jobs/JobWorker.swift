@@ -66,8 +66,6 @@ final class RunningClaim: Sendable {
 
 /// Runs the user's code for one claim, and stops. An actor, so that trap isolation applies, and a stop cancels it.
 struct JobWorker: AsyncBehavior {
-    struct Begin: RoutineMessage, Sendable {}
-
     let claim: RunningClaim
     let code: JobCode
     let instrument: (any DurableInstrument)?

@@ -29,8 +29,10 @@ struct HostedKind: Sendable {
 
 /// Destroys decoded values, and stops. A value may hold an object whose `deinit` is the user's code.
 struct Passivator: Behavior {
-    func receive(_ message: consuming [Activation], _ context: borrowing Context<[Activation]>) {
-        for activation in copy message { activation.passivate() }
+    struct Message: RoutineMessage, Sendable { let activations: [Activation] }
+
+    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        for activation in message.activations { activation.passivate() }
         context.stop()
     }
 }

@@ -31,7 +31,7 @@ extension DurableOwner {
         case .finish(let call, let outcome): outboxes.add(outcome, of: call)
         case .passivate(let activations):
             let passivator = try? context.spawn(nil, options: SpawnOptions(restart: .temporary)) { Passivator() }
-            passivator?.send(activations)
+            passivator?.send(Passivator.Message(activations: activations))
         case .setAlarm(let delay): context.after(.microseconds(delay), send: .alarm)
         case .log(let level, let text, let actor?): local.log(level, about: actor, text)
         case .log(let level, let text, nil): local.log(level, text)

@@ -22,7 +22,7 @@ struct DurableOwner: Behavior {
         case wakes([DurableTable.Wake])
         case loaded([(Gates.Slot, LoadedActor)])
         case capacities([ActorKey: InboxCapacity])
-        case ran(ActorRef<Void>, RunnerState)
+        case ran(ActorRef<Begin>, RunnerState)
         case runnerEnded(RunnerState, ExitReason)
         case proposed(Int, Result<ClusterAnswer, RaftError>)
         case checked(UInt64, [CommitResult])

@@ -94,7 +94,7 @@ final class RunnerState: @unchecked Sendable {
 ///
 /// A batch that may have ended another process runs with trap isolation, in a second system if this one has none.
 struct TurnRunners {
-    private typealias Runner = (actor: ActorRef<Void>, runnerState: RunnerState)
+    private typealias Runner = (actor: ActorRef<Begin>, runnerState: RunnerState)
 
     private struct Pool {
         var idle: [Runner] = []
@@ -137,10 +137,10 @@ struct TurnRunners {
         // Spawning fails only while this server stops.
         guard let runner = (isGuarded ? guarded.take() : own.take()) ?? (try? spawn(isGuarded, context)) else { return }
         runner.runnerState.work.withLock { $0.batch = batch }
-        runner.actor.send(())
+        runner.actor.send(Begin())
     }
 
-    mutating func finished(_ runner: ActorRef<Void>, _ runnerState: RunnerState) -> TurnBatch.Result? {
+    mutating func finished(_ runner: ActorRef<Begin>, _ runnerState: RunnerState) -> TurnBatch.Result? {
         if runnerState.isGuarded {
             guarded.idle.append((runner, runnerState))
         } else {
@@ -214,7 +214,7 @@ private struct TurnRunner: Behavior {
         self.surprises = surprises
     }
 
-    mutating func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {
+    mutating func receive(_ message: consuming Begin, _ context: borrowing Context<Begin>) {
         guard let batch = runnerState.work.withLock({ $0.batch }) else { return }
         if let surprises, !exchange(&isDelayed, with: false),
             let time = surprises(Surprise(.lateTurn, batch.actor))
@@ -222,7 +222,7 @@ private struct TurnRunner: Behavior {
         {
             isDelayed = true
             runnerState.work.withLock { $0.beganAt = Nanoseconds(context.now) }
-            context.after(time, send: ())
+            context.after(time, send: Begin())
             return
         }
         batch.activation.run(batch.inputs, awaitedCount: batch.awaitedCount, with: runnerState)
