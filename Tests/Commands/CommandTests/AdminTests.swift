@@ -170,7 +170,10 @@ struct AdminTests {
         #expect(changed.output == "done\n", "\(changed)")
         while !cluster.status(follower).voters.contains(NodeID(4)) { await Task.yield() }
         #expect(await order("change", "promote", "\(leader.rawValue)", "remove", "4").output == "done\n")
-        #expect(try objects(await cluster.conclave("members", "--json", endpoints: endpoints)).count == 3)
+        // A majority commits the change, so the follower may learn of it later.
+        while cluster.status(follower).configuration.members.contains(NodeID(4)) { await Task.yield() }
+        let members = await cluster.conclave("members", "--json", endpoints: endpoints)
+        #expect(try objects(members).map { $0["id"] } == ["1", "2", "3"], "\(members)")
         await cluster.shutdown()
     }
 
