@@ -16,6 +16,8 @@ from cluster import CheckFailed, Client, ProtocolError, check, eventually, say
 UNITS = Path("/etc/systemd/system")
 ENVIRONMENT = Path("/etc/conclave/environment")
 DATA = Path("/var/lib/conclave")
+# In the home of the virtual machine's root, which the service cannot read.
+BACKUP = "~root/backup"
 ADMIN = "--password-file /etc/conclave/password"
 PEERS = "1=db-1:7101,2=db-2:7102,3=db-3:7103"
 ALL_UNITS = "conclave conclave-2 conclave-3"
@@ -96,7 +98,7 @@ def follow(advice: str) -> str:
     check(not any(re.search(r"conclave (node|cluster) ", line) for line in commands),
           f"root is told to start a server: {advice}")
     check(commands and "as usual" in advice, f"the advice lacks commands, or the usual start: {advice}")
-    return shell("\n".join(["umask 077; cd /; BACKUP=/root/backup", *commands]))
+    return shell("\n".join([f"umask 077; cd /; BACKUP={BACKUP}", *commands]))
 
 
 def repair(damage: str) -> None:
@@ -131,7 +133,7 @@ def repairs(keys: list[str]) -> None:
     shell(f"conclave change remove 2 remove 3 {ADMIN}; systemctl stop conclave-2 conclave-3")
     ENVIRONMENT.write_text(ENVIRONMENT.read_text().replace(PEERS, "1=db-1:7101"))
     write(keys)
-    shell(f"conclave snapshot -p 7001 {ADMIN}; conclave snapshot save /root/backup --force -p 7001 {ADMIN}")
+    shell(f"conclave snapshot -p 7001 {ADMIN}; conclave snapshot save {BACKUP} --force -p 7001 {ADMIN}")
     repair("truncate -s 4096 $(ls segment-*.wal | tail -n 1)")
     verify(keys, 1)
     say("  the only server is recovered")
