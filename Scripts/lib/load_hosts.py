@@ -52,14 +52,11 @@ class Site:
             self.start(number, program)
         self.settle()
 
-    def launch(self, number: int, program: str) -> LoadServer:
-        """Only starts the process."""
-        addresses = [f"{name}:7101" for name in self._names.values()]
-        return start_server(program, number, addresses, self._folder, self._stack, self._hosts[number].entrance)
-
     def start(self, number: int, program: str) -> None:
         self._programs[number] = program
-        self.servers[number] = self.launch(number, program)
+        addresses = [f"{name}:7101" for name in self._names.values()]
+        self.servers[number] = start_server(program, number, addresses, self._folder, self._stack,
+                                            self._hosts[number].entrance)
         for command in self._commands:
             self.servers[number].ask(command)
 

@@ -1,4 +1,4 @@
-"""What the rolling upgrades share: the programs of releases, and a folder for their servers."""
+"""What the rolling upgrades share: the programs of the last release, and a folder for their servers."""
 
 import contextlib
 import os
@@ -8,17 +8,16 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from cluster import ROOT, CheckFailed, OutOfTime, ToolMissing, check, eventually, require_tool, say
-from server import Server
+from cluster import ROOT, CheckFailed, OutOfTime, ToolMissing, check, require_tool, say
 
 COMMITS = {"0.1.0": "24722d5", "0.2.0": "714f3e8", "0.3.0": "0a85742", "0.4.0": "c386541", "0.5.0": "50a9e24",
-           "0.6.0": "54a15e4a", "0.7.0": "dc7995fe", "0.8.0": "7736440e"}
+           "0.6.0": "54a15e4a", "0.7.0": "dc7995fe", "0.8.0": "7736440e", "0.9.0": "06e957c0"}
 LAST_RELEASE = list(COMMITS)[-1]
 
 
-def sources(release: str) -> Path:
-    """Extracts a release from the repository's history, once."""
-    commit = COMMITS[release]
+def sources() -> Path:
+    """Extracts the last release from the repository's history, once."""
+    commit = COMMITS[LAST_RELEASE]
     folder = Path(ROOT, ".build-check", f"release-{commit}")
     if not folder.exists():
         archive = subprocess.run(["git", "-C", ROOT, "archive", commit], capture_output=True, check=False)
@@ -31,22 +30,22 @@ def sources(release: str) -> Path:
     return folder
 
 
-def build_release(release: str, product: str, own_folder: str | None = None) -> str:
-    """Builds a product of a release. The sources in `own_folder` come from this checkout instead."""
-    folder = sources(release)
+def build_release(product: str, own_folder: str | None = None) -> str:
+    """Builds a product of the last release. The sources in `own_folder` come from this checkout instead."""
+    folder = sources()
     if own_folder:
         shutil.rmtree(folder / own_folder)
         shutil.copytree(Path(ROOT, own_folder), folder / own_folder)
-    say(f"building {product} with release {release}")
+    say(f"building {product} with release {LAST_RELEASE}")
     command = [require_tool("swift"), "build", "-c", "release", "-debug-info-format", "none", "--product", product]
     done = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, text=True, check=False)
-    check(done.returncode == 0, f"{product} does not build with release {release}:\n{done.stdout[-2000:]}")
+    check(done.returncode == 0, f"{product} does not build with release {LAST_RELEASE}:\n{done.stdout[-2000:]}")
     return str(folder / ".build" / "release" / product)
 
 
-def sources_with(release: str, program: str, dependency: str) -> Path:
-    """The sources of a release, with this checkout's version of a program in Tests/Programs."""
-    package = sources(release)
+def sources_with(program: str, dependency: str) -> Path:
+    """The sources of the last release, with this checkout's version of a program in Tests/Programs."""
+    package = sources()
     folder = f"Tests/Programs/{program}"
     shutil.copytree(Path(ROOT, folder), package / folder, dirs_exist_ok=True)
     manifest = package / "Package.swift"
@@ -66,13 +65,6 @@ def build_program(package: Path, program: str, configuration: str, variables: di
                           check=False)
     check(done.returncode == 0, f"{program} does not build in {package}:\n{done.stdout[-2000:]}")
     return str(package / ".build" / configuration / program)
-
-
-def check_refusal(server: Server, release: str) -> None:
-    """For a release that was started on upgraded data: the format has changed, and the release does not misread it."""
-    eventually(lambda: server.process.poll() is not None, 60, f"release {release} refuses the upgraded data")
-    log = server.output()
-    check("Run the newer build" in log, f"release {release} does not say why it has ended: {log[-2000:]}")
 
 
 @contextlib.contextmanager

@@ -47,7 +47,7 @@ WRITTEN_CALLS = [
     f"{NODE} --peers 1=127.0.0.1:{{closed}} --clock-shift-file {{file}}/clock",
     "conclave client -h 127.0.0.1 -p {closed} --resp3 --password-file {file} -- GET -key",
     *(f"conclave sim --seed 1 --runs 1 --minutes 0.01 --twice --profile {name} --plan {{file}}/plan"
-      for name in ("calm", "net", "disk", "operators", "slow", "all")),
+      for name in ("calm", "net", "disk", "operators", "slow", "deploy", "all")),
     *(f"conclave sim --seed 1 --runs 1 --minutes 0.01 --workload {name}"
       for name in ("store", "register", "actors", "durable")),
     "conclave sim --scenario {file}/scenario",

@@ -87,7 +87,7 @@ def start_others() -> None:
 
 def uninstall() -> None:
     shell(f"""systemctl stop 'conclave*'
-              rm -rf {UNITS}/conclave* /etc/conclave /var/lib/conclave* /var/lib/db-* /var/lib/private
+              rm -rf {UNITS}/conclave* /etc/conclave /var/lib/conclave* /var/lib/db-*
               if grep -q ^conclave: /etc/passwd; then userdel conclave; fi
               systemctl daemon-reload""")
 
@@ -110,8 +110,9 @@ def repair(damage: str) -> None:
     shell("systemctl start conclave")
 
 
-def repairs(keys: list[str]) -> None:
+def repairs() -> None:
     """Each way out, beginning with three servers. Server 1 is alone afterwards."""
+    keys: list[str] = []
     write(keys)
     verify(keys, 3)
     shell(f"systemctl stop {ALL_UNITS}")
@@ -148,24 +149,9 @@ def unit() -> None:
     try:
         install(PEERS)
         start_others()
-        repairs([])
+        repairs()
     finally:
         shell(f"systemctl stop conclave; umount {DATA}")
-
-
-def earlier_unit() -> None:
-    shell(f"""install -D -m 600 -t /etc/conclave password cluster-secret
-              printf 'ID=1\\nHOST=0.0.0.0\\nPEERS={PEERS}\\n' > {ENVIRONMENT}
-              cp Scripts/lib/conclave-0.7.0.service {UNITS}/conclave.service
-              systemctl enable --now conclave""")
-    start_others()
-    keys: list[str] = []
-    repairs(keys)
-    shell(manual("daemon-reload"))
-    write(keys)
-    verify(keys, 1)
-    check(not DATA.is_symlink() and DATA.owner() == "conclave", "the data has not moved")
-    say("  the present unit takes over the data")
 
 
 def clock() -> None:
@@ -202,7 +188,7 @@ def memory() -> None:
     check(peak < 256, "the server has reached its limit")
 
 
-PARTS: dict[str, Callable[[], None]] = {"unit": unit, "earlier-unit": earlier_unit, "clock": clock, "memory": memory}
+PARTS: dict[str, Callable[[], None]] = {"unit": unit, "clock": clock, "memory": memory}
 
 
 def main(names: list[str]) -> int:

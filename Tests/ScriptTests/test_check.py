@@ -98,12 +98,9 @@ class CheckTests(unittest.TestCase):
             self.assertGreater(len(self.check("--only", group, "--list")), 1)
 
     def test_the_last_release_has_its_rolling_upgrades(self) -> None:
-        steps = self.check("--only", "upgrades", "--list")
-        releases = [folder.name for folder in SCRIPTS.parent.glob("Tests/Releases/[0-9]*")]
-        last = max(releases, key=lambda name: [int(number) for number in name.split(".")])
-        for step in (f"rolling upgrade from {last}", f"rolling upgrade from {last} with reused ids",
-                     f"rolling upgrade of durable actors from {last}", f"rolling upgrades and rollbacks with {last}"):
-            self.assertIn(step, steps)
+        self.assertEqual(self.check("--only", "upgrades", "--list"), [
+            "rolling upgrade of the store", "rolling upgrade with reused ids", "rolling upgrade of durable actors",
+            "rolling upgrades and rollbacks", "rolling upgrade of jobs"])
 
     def test_a_wrong_choice_runs_nothing(self) -> None:
         for words in (["--only", "link"], ["--from", "tests"], ["--status"]):

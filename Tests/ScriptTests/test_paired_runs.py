@@ -4,12 +4,9 @@ import itertools
 import sys
 import unittest
 from pathlib import Path
-from unittest import mock
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Scripts" / "lib"))
-import baselines
 import paired_runs
-import release_builds
 
 
 def compare(old, new, pairs, is_rate=True):
@@ -25,21 +22,6 @@ def clusters(first_rates, later_rate):
         return {"varying": (lambda: rate, True), "steady": (lambda: 100, True)}
 
     return start
-
-
-class BaselineTests(unittest.TestCase):
-    def test_each_baseline_is_a_release(self):
-        for part in ("store", *baselines.OLDER):
-            self.assertLessEqual(set(baselines.releases_of(part)), release_builds.COMMITS.keys())
-
-    def test_a_row_that_has_lost_keeps_its_release_when_another_is_recorded(self):
-        def titles(release):
-            return list(baselines.start_rows(lambda _: {"lost": None, "other": None}, "part", release, None))
-
-        with mock.patch.multiple(baselines, USUAL="0.9.0", OLDER={"part": {"lost": "0.7.0"}}):
-            self.assertEqual(baselines.releases_of("part"), ["0.9.0", "0.7.0"])
-            self.assertEqual(titles("0.7.0"), ["lost"])
-            self.assertEqual(titles("0.9.0"), ["lost", "other"])
 
 
 class PairedRunTests(unittest.TestCase):
