@@ -1,4 +1,4 @@
-"""Reads the promises of the contract from the manual, for Scripts/contract and Scripts/rules/promises."""
+"""Reads the promises of the contract from the manual, for Scripts/contract."""
 
 import re
 from collections import Counter
@@ -26,7 +26,6 @@ class Entry(NamedTuple):
 
 
 class Contract(NamedTuple):
-    overview: str
     entries: list[Entry]
     faults: list[str]
 
@@ -53,7 +52,7 @@ def read_part(page: Path, part: str, contract: Contract) -> None:
 
 
 def index_faults(index: str) -> Iterator[str]:
-    """No release records the text after the overview, so that text must not qualify a promise."""
+    """Only the overview may qualify the promises."""
     for line in index.splitlines()[1:]:
         if line and not line.startswith("|"):
             yield f'{INDEX}: "{line[:40]}" follows the overview, where only the table of pages may stand'
@@ -67,8 +66,8 @@ def duplicate_faults(entries: list[Entry]) -> Iterator[str]:
 
 
 def read_contract(root: Path) -> Contract:
-    overview, _, index = (root / INDEX).read_text("utf-8").partition("\n### ")
-    contract = Contract(overview, [], list(index_faults(index)))
+    index = (root / INDEX).read_text("utf-8").partition("\n### ")[2]
+    contract = Contract([], list(index_faults(index)))
     for file in sorted((root / MANUAL).rglob("*.md")):
         page = file.relative_to(root)
         text = file.read_text("utf-8")

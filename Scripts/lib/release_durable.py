@@ -19,6 +19,7 @@ from release_store import expect
 from release_support import PATIENCE, new_folder, pack, unpack, write_json
 
 FILE = "durable.json"
+DATA, BACKUP = "durable.tar.xz", "durable-backup.tar.xz"
 PARTS = ("snapshot", "tail")
 
 # How many request ids an actor keeps with their answers, however old they are.
@@ -50,17 +51,23 @@ class Content(TypedDict):
 class Servers:
     """The servers of one directory, in one process. They run no actor before `host`."""
 
-    def __init__(self, process: LoadServer, count: int) -> None:
+    def __init__(self, process: LoadServer) -> None:
         self.process = process
-        self.numbers = range(1, count + 1)
+        # The servers that run.
+        self.numbers: list[int] = []
 
-    def command(self, words: str, server: int = 1) -> dict[str, Any]:
-        return self.process.ask(f"{server} {words}")
+    def start(self, server: int) -> None:
+        self.command("start", server)
+        self.numbers.append(server)
+
+    def command(self, words: str, server: int | None = None) -> dict[str, Any]:
+        """By default on the server that has started first."""
+        return self.process.ask(f"{server or self.numbers[0]} {words}")
 
     def on_all(self, words: str) -> list[dict[str, Any]]:
         return [self.command(words, server) for server in self.numbers]
 
-    def call(self, words: str, server: int = 1) -> str:
+    def call(self, words: str, server: int | None = None) -> str:
         """Makes a call with a request id. Repeats it if its outcome is unknown, because an owner lost its lease."""
 
         def attempt() -> str | None:
@@ -81,12 +88,17 @@ class Servers:
 
 
 @contextlib.contextmanager
-def running(program: pathlib.Path, data: pathlib.Path, count: int, name: str, source: str = "-") -> Iterator[Servers]:
-    """Runs the servers on new ports. Ends them with kill -9, unless they were stopped."""
+def running(program: pathlib.Path, data: pathlib.Path, count: int, name: str, source: str = "-",
+            down: int | None = None) -> Iterator[Servers]:
+    """Runs all servers but `down` on new ports. Ends them with kill -9, unless they were stopped."""
     base = free_base_port(count)
     command = [str(program), str(data), name, source, *(str(base + offset) for offset in range(count))]
     with LoadServer(command, data.with_suffix(".log")) as server:
-        yield Servers(server, count)
+        servers = Servers(server)
+        for number in range(1, count + 1):
+            if number != down:
+                servers.start(number)
+        yield servers
 
 
 def build(programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
@@ -146,8 +158,8 @@ def record(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) ->
     check(time.monotonic() - began < SOON_SECONDS, "a timer fired during the recording. Use a less busy machine")
     for server in data.iterdir():
         check(any("snap" in path.name for path in server.iterdir()), f"{server} has no snapshot")
-    pack(data, release / "durable.tar.xz")
-    pack(backup, release / "durable-backup.tar.xz")
+    pack(data, release / DATA)
+    pack(backup, release / BACKUP)
     write_json(release / FILE, content)
 
 
@@ -156,6 +168,12 @@ def record(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) ->
 
 def add_lines(actor: dict[str, Any], *lines: str) -> None:
     actor["state"]["lines"] += lines
+
+
+def await_due_timer(servers: Servers, actors: Actors) -> None:
+    add_lines(actors["soon"], "ring")
+    actors["soon"]["timers"] = []
+    servers.await_actors(actors)
 
 
 def resume(servers: Servers, actors: Actors) -> None:
@@ -172,7 +190,7 @@ def resume(servers: Servers, actors: Actors) -> None:
             add_lines(actors[key], "opened", *lines)
             actors[key]["state"]["isOpen"] = True
             actors[key].update(timers=[], set_aside=[])
-        # Releases from 0.3.0 on have jobs.
+        # Data format 3 has no jobs.
         if f"{part}:job" in actors:
             add_lines(actors[f"{part}:job"], "first done")
     servers.on_all("run-jobs")
@@ -183,7 +201,7 @@ def verify_calls(servers: Servers, content: Content, start: int) -> None:
     """Retries get their first answers, this build decodes each state, and new turns continue the old ones."""
     actors = content["actors"]
     for number, (words, first) in enumerate(content["repeats"].items()):
-        answer = servers.call(words, server=number % len(servers.numbers) + 1)
+        answer = servers.call(words, server=servers.numbers[number % len(servers.numbers)])
         check(answer == first, f"a retry of '{words}' gets '{answer}', not '{first}'")
     for part in PARTS:
         key = f"{part}:plain"
@@ -215,9 +233,7 @@ def verify_data(archive: pathlib.Path, content: Content, program: pathlib.Path, 
             servers.expect_actors(content["actors"])
             servers.on_all("host")
             if start == 0:
-                add_lines(content["actors"]["soon"], "ring")
-                content["actors"]["soon"]["timers"] = []
-                servers.await_actors(content["actors"])
+                await_due_timer(servers, content["actors"])
             # The other messages of the release wait until they have also been in a snapshot of this build.
             if start == 2:
                 resume(servers, content["actors"])
@@ -231,13 +247,34 @@ def verify_data(archive: pathlib.Path, content: Content, program: pathlib.Path, 
             servers.process.stop()
 
 
+def verify_with_server_down(archive: pathlib.Path, content: Content, program: pathlib.Path, work: pathlib.Path) -> None:
+    """Two servers do all that waited in the data, and new turns. Then the third returns, and catches up."""
+    actors = content["actors"]
+    with running(program, unpack(archive, work), 3, "actors", down=3) as servers:
+        servers.expect_actors(actors)
+        servers.on_all("host")
+        await_due_timer(servers, actors)
+        resume(servers, actors)
+        verify_calls(servers, content, 0)
+        servers.call("startJob new:job first")
+        actors["new:job"] = servers.command("describe")["new:job"]
+        actors["new:job"].update(waiting=0)
+        actors["new:job"]["state"]["lines"] = ["first", "first done"]
+        servers.await_actors(actors)
+        servers.start(3)
+        servers.expect_actors(actors)
+        servers.command("host", 3)
+        verify_calls(servers, content, 1)
+        servers.expect_actors(actors)
+
+
 def verify(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) -> list[str]:
     """Returns what it has checked."""
     program, content = build(programs, work), json.loads((release / FILE).read_text())
-    for name in ("durable.tar.xz", "durable-backup.tar.xz"):
+    for name, verify_archive in ((DATA, verify_data), (DATA, verify_with_server_down), (BACKUP, verify_data)):
         try:
-            verify_data(release / name, copy.deepcopy(content), program, work)
+            verify_archive(release / name, copy.deepcopy(content), program, work)
         except CheckFailed as failure:
-            raise CheckFailed(f"{name}: {failure}") from None
+            raise CheckFailed(f"{name}, in {verify_archive.__name__}: {failure}") from None
     has_inspector = (release / release_inspector.FILE).exists()
     return ["the durable actors and their backup open", *(["the inspector's routes exist"] if has_inspector else [])]

@@ -51,9 +51,6 @@ OPEN = {
     # It fails every few seconds, so its delay ends while the data is stored.
     "due": Case("present", "short-delay", ("delayed", "waiting again", "running"), "done {key} again"),
     "unencodable": Case("present", "long-delay", ("set aside", "paused"), "failed {key}", needs_operator=True),
-}
-# Release 0.3.0 has none of these.
-WITH_OPTIONS = {
     "checkpoint": Case("present", "long-delay", ("running with a checkpoint",), "done {key} after {label}"),
     "paused": Case("present", "pausing", ("paused",), "done {key} again", needs_operator=True),
     "unreadable": Case("present", "other-type", ("unreadable",), "done {key} first"),
@@ -91,7 +88,7 @@ def state_of(stored: Mapping[str, Any] | None) -> str:
     return "waiting again" if state == "waiting" and status["attempts"] else state
 
 
-def wrong_states(servers: Servers, jobs: Jobs, server: int = 1) -> list[str]:
+def wrong_states(servers: Servers, jobs: Jobs, server: int | None = None) -> list[str]:
     stored = servers.command("jobs describe", server)["jobs"]
     states = {label: state_of(stored.get(job["key"])) for label, job in jobs.items()}
     return [f"{label} is {state}" for label, state in states.items() if state not in jobs[label]["states"]]
@@ -137,10 +134,9 @@ def record(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) ->
         for number in range(INBOX_LIMIT // FILL_COUNT):
             servers.command(f"jobs fill full {number}")
         servers.on_all("jobs record")
-        cases = {**OPEN, **(WITH_OPTIONS if servers.command("jobs has-options")["answer"] else {})}
         for part in PARTS:
             servers.command(f"jobs begin {part}")
-            jobs |= ending[part] | start(servers, part, cases)
+            jobs |= ending[part] | start(servers, part, OPEN)
             servers.command(f"jobs cancel present {part}:cancelled")
             await_states(servers, jobs)
             if part == "snapshot":
@@ -165,7 +161,7 @@ def expect_states(servers: Servers, jobs: Jobs) -> None:
         check(not wrong, f"on server {server}, {'; '.join(wrong)}")
 
 
-def differences(servers: Servers, jobs: Jobs, held: Jobs, server: int = 1) -> list[str]:
+def differences(servers: Servers, jobs: Jobs, held: Jobs, server: int | None = None) -> list[str]:
     """Empty if only the jobs in `held` are left, and each other one has given its outcome once."""
     stored = servers.command("jobs describe", server)
     starters = stored["starters"].values()
@@ -221,6 +217,16 @@ def verify_data(archive: pathlib.Path, jobs: Jobs, program: pathlib.Path, work: 
         finish(servers, jobs)
 
 
+def verify_with_server_down(archive: pathlib.Path, jobs: Jobs, program: pathlib.Path, work: pathlib.Path) -> None:
+    """Two servers end all jobs, also those that the third ran. Then the third returns, and catches up."""
+    with running(program, unpack(archive, work), 3, "actors", down=1) as servers:
+        expect_states(servers, jobs)
+        finish(servers, jobs)
+        servers.start(1)
+        wrong = differences(servers, jobs, {}, 1)
+        check(not wrong, f"on the server that has returned, {'; '.join(wrong)}")
+
+
 def verify_backup(archive: pathlib.Path, jobs: Jobs, program: pathlib.Path, work: pathlib.Path) -> None:
     """Two of the servers that ran the jobs never return."""
     with running(program, new_folder(work), 1, "restored", str(unpack(archive, work) / "backup")) as servers:
@@ -231,9 +237,9 @@ def verify_backup(archive: pathlib.Path, jobs: Jobs, program: pathlib.Path, work
 def verify(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) -> list[str]:
     """Returns what it has checked."""
     program, jobs = build(programs, work), json.loads((release / FILE).read_text())
-    for name, verify_archive in ((DATA, verify_data), (BACKUP, verify_backup)):
+    for name, verify_archive in ((DATA, verify_data), (DATA, verify_with_server_down), (BACKUP, verify_backup)):
         try:
             verify_archive(release / name, jobs, program, work)
         except CheckFailed as failure:
-            raise CheckFailed(f"{name}: {failure}") from None
+            raise CheckFailed(f"{name}, in {verify_archive.__name__}: {failure}") from None
     return [f"each of {len(jobs)} jobs ends once, also from a backup"]

@@ -1,7 +1,7 @@
 """Records and checks the directories of a program that embeds RaftNode.
 
 They differ from the command's: the cluster's id comes from its name, members have no addresses, and the library encodes
-the state. The program is linked with the objects of a finished build, so the same source serves every release.
+the state. The program is linked with the objects of a finished build.
 """
 
 import functools
@@ -19,10 +19,6 @@ FILE = "library.json"
 OFTEN = 8
 NEVER = 1_000_000
 
-# Source files that earlier releases lack, each with the condition that the programs then get.
-LATER_FILES = {"CodableStateMachine": "WITHOUT_CODABLE_STATE_MACHINE", "JobOptions": "WITHOUT_JOB_OPTIONS",
-               "DurableAgentState": "WITHOUT_DURABLE_AGENTS"}
-
 
 @functools.cache
 def link(names: tuple[str, ...], demo: str, target: str, programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
@@ -37,9 +33,6 @@ def link(names: tuple[str, ...], demo: str, target: str, programs: pathlib.Path,
     command = [require_tool("swiftc"), "-parse-as-library", "-swift-version", "6", "-I", str(programs / "Modules")]
     for folder in sorted({path.parent for path in objects if path.name.endswith(".c.o")}):
         command += ["-Xcc", f"-fmodule-map-file={folder / 'module.modulemap'}"]
-    for file, condition in LATER_FILES.items():
-        if not any(path.name.startswith(f"{file}.") for path in objects):
-            command.append(f"-D{condition}")
     command += [*map(str, sources + objects), "-o", str(program)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     check(done.returncode == 0, f"{names[0]} does not compile:\n{done.stderr}")

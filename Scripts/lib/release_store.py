@@ -13,7 +13,6 @@ from release_support import (
     PATIENCE,
     Node,
     fields,
-    help_text,
     insist,
     new_folder,
     pack,
@@ -22,6 +21,7 @@ from release_support import (
     unpack,
     write_json,
 )
+from store_servers import IDS, StoreServers
 
 FILE = "content.json"
 
@@ -99,7 +99,6 @@ class Writer:
         """`clock` is the --clock-shift-file of a sole server. With it, each part begins with a repair of the time."""
         self.port = port
         self.clock = clock
-        self.has_expiry = not isinstance(insist(port, "PEXPIRETIME", "key"), ReplyError)
         self.keys: dict[str, None] = {}
         self.repeats: list[tuple[list[str], str]] = []
         self.ended_sessions: list[int] = []
@@ -119,7 +118,7 @@ class Writer:
     def write(self, part: str) -> None:
         if self.clock:
             self.repair_time(self.clock)
-        script = FIRST_WRITES + (SECOND_WRITES if self.has_expiry else "")
+        script = FIRST_WRITES + SECOND_WRITES
         commands: list[list[object]] = [
             [self.key(f"{part}:{word[1:]}") if word[0] == "@" else word for word in line.split()]
             for line in script.replace("|", "\n").splitlines()
@@ -162,12 +161,11 @@ class Writer:
     def finish(self, ports: Sequence[int]) -> Content:
         """Returns the content, once all servers have it."""
         keys = list(self.keys)
-        if self.has_expiry:
-            eventually(lambda: insist(self.port, "GET", "tail:expired") is None, PATIENCE, "a key expires")
+        eventually(lambda: insist(self.port, "GET", "tail:expired") is None, PATIENCE, "a key expires")
         info = [fields(require(port, "RAFT.INFO")) for port in ports]
         content = Content(
             values=read_values(self.port, keys),
-            deadlines=read_deadlines(self.port, keys) if self.has_expiry else {},
+            deadlines=read_deadlines(self.port, keys),
             repeats=self.repeats,
             ended_sessions=self.ended_sessions,
             members=read_members(self.port),
@@ -175,8 +173,7 @@ class Writer:
             snapshot_index=min(server["snapshot_index"] for server in info),
         )
         check(content["snapshot_index"] > 0, "a server has no snapshot")
-        if self.has_expiry:
-            require(self.port, "SET", SHORT_LEASE, "a", "PX", 1000)
+        require(self.port, "SET", SHORT_LEASE, "a", "PX", 1000)
         for port in ports:
             require(port, "DBSIZE")
         return content
@@ -194,10 +191,9 @@ def record_cluster(release: pathlib.Path, binary: str, work: pathlib.Path) -> Co
         writer.write_snapshot_and_tail(ports)
         require(ports[0], "RAFT.NODE", "DEMOTE", 3)
         content = writer.finish(ports)
-        if "save FILE" in help_text(binary, "snapshot"):
-            backup = new_folder(work)
-            subprocess.run([binary, "snapshot", "save", backup / "backup", "--port", str(ports[0])], check=True)
-            pack(backup, release / "backup.tar.xz")
+        backup = new_folder(work)
+        subprocess.run([binary, "snapshot", "save", backup / "backup", "--port", str(ports[0])], check=True)
+        pack(backup, release / "backup.tar.xz")
         check(cluster.stop(PATIENCE) == 0, "the launcher fails")
     pack(data, release / "cluster.tar.xz")
     return content
@@ -206,9 +202,8 @@ def record_cluster(release: pathlib.Path, binary: str, work: pathlib.Path) -> Co
 def record_server(release: pathlib.Path, binary: str, work: pathlib.Path) -> Content:
     """One server that was killed. It joined, and replaced the founder before the snapshot."""
     data = new_folder(work)
-    options = ["--new-cluster"] if "--new-cluster" in help_text(binary, "node") else []
     founder = Node(1)
-    with founder.running(binary, new_folder(work), *options):
+    with founder.running(binary, new_folder(work), "--new-cluster"):
         require(founder.port, "DBSIZE")
         server = Node(2)
         clock = new_folder(work) / "clock"
@@ -295,6 +290,21 @@ def verify_data(kind: str, release: pathlib.Path, binary: str, work: pathlib.Pat
         options = []
 
 
+def verify_with_server_down(release: pathlib.Path, binary: str, work: pathlib.Path) -> None:
+    """The two voters take a write without the learner. Then the learner returns, and catches up."""
+    content: Content = json.loads((release / FILE).read_text())["cluster"]
+    with contextlib.ExitStack() as stack:
+        servers = StoreServers(binary, unpack(release / "cluster.tar.xz", work), stack, PATIENCE)
+        for started in (IDS[:2], IDS[2:]):
+            for server in started:
+                servers.launch(server, binary, ["--cluster-id", content["cluster_id"]])
+            for server in started:
+                verify_content(servers.ports[server], content, is_restored=False)
+            key = f"new-{started[0]}"
+            require(servers.ports[started[0]], "SET", key, "a")
+            content["values"][key] = "a"
+
+
 def verify(release: pathlib.Path, binary: str, work: pathlib.Path) -> list[str]:
     """Returns what it has checked."""
     # Backups came with expiry.
@@ -305,4 +315,8 @@ def verify(release: pathlib.Path, binary: str, work: pathlib.Path) -> list[str]:
             verify_data(kind, release, binary, work)
         except CheckFailed as failure:
             raise CheckFailed(f"{kind}.tar.xz: {failure}") from None
+    try:
+        verify_with_server_down(release, binary, work)
+    except CheckFailed as failure:
+        raise CheckFailed(f"cluster.tar.xz, with a server down: {failure}") from None
     return [f"the {kind} opens" for kind in kinds]

@@ -1,10 +1,9 @@
 // A program that runs the servers of an actor cluster. `Scripts/releases` links it with a release to write durable
-// actors, and with later builds to read them. So it uses only what release 0.3.0 offers. Its types describe stored
-// data: add to them, but change nothing.
+// actors, and with later builds to read them. Its types describe stored data: add to them, but change nothing.
 //
-// Arguments: DIRECTORY CLUSTER-NAME SOURCE PORT…. It runs one server for each port. Unless SOURCE is "-", a new cluster
+// Arguments: DIRECTORY CLUSTER-NAME SOURCE PORT…. It has one server for each port. Unless SOURCE is "-", a new cluster
 // begins with that backup, or with the data of that server's directory. The program reads one command from each line
-// of its input, and answers with one line of JSON.
+// of its input, and answers with one line of JSON. A server is down until its command `start`.
 
 import ConclaveCluster
 import ConclaveInspector
@@ -136,42 +135,48 @@ final class DurableServers: Sendable {
     /// Only ends a hang.
     static let patience = Duration.seconds(120)
 
-    let servers: [ActorCluster]
+    let arguments = Array(CommandLine.arguments.dropFirst())
+    /// The servers that have started, by their numbers.
+    let servers = Mutex<[UInt64: ActorCluster]>([:])
     /// The token of the singleton's latest instance.
     let token = Mutex<UInt64>(0)
 
     static func main() async throws {
-        let program = try await DurableServers(Array(CommandLine.arguments.dropFirst()))
+        let program = DurableServers()
         while let words = readLine()?.split(separator: " ").map(String.init) {
             let answer: [String: Any]
             do { answer = try await program.run(words) } catch { answer = ["error": "\(words): \(error)"] }
             FileHandle.standardOutput.write(try JSONSerialization.data(withJSONObject: answer) + [UInt8(ascii: "\n")])
         }
-        for server in program.servers { await server.system.shutdown() }
+        let servers = program.servers.withLock { $0.sorted { $0.key < $1.key } }
+        for (_, server) in servers { await server.system.shutdown() }
     }
 
-    init(_ arguments: [String]) async throws {
+    private func start(_ id: NodeID) async throws -> ActorCluster {
         let addresses = arguments[3...].enumerated().map { (NodeID(UInt64($0 + 1)), "127.0.0.1:\($1)") }
         let peers = Dictionary(uniqueKeysWithValues: addresses)
-        var servers: [ActorCluster] = []
-        for (id, _) in addresses {
-            var options = ActorClusterOptions(id: id, peers: peers, directory: "\(arguments[0])/\(id.rawValue)")
-            options.name = arguments[1]
-            if FileManager.default.fileExists(atPath: "\(arguments[2])/IDENTITY") {
-                try options.storage.recover(from: .directory(arguments[2]), cluster: options.name, id: id)
-            } else if arguments[2] != "-" {
-                try options.storage.restore(backup: arguments[2], cluster: options.name, id: id)
-            }
-            let system = ActorSystem("server-\(id.rawValue)", failureOutput: .none)
-            system.onLog { FileHandle.standardError.write(Data("\(id) \($0.level): \($0.text)\n".utf8)) }
-            servers.append(try await ActorCluster(options, in: system))
+        var options = ActorClusterOptions(id: id, peers: peers, directory: "\(arguments[0])/\(id.rawValue)")
+        options.name = arguments[1]
+        if FileManager.default.fileExists(atPath: "\(arguments[2])/IDENTITY") {
+            try options.storage.recover(from: .directory(arguments[2]), cluster: options.name, id: id)
+        } else if arguments[2] != "-" {
+            try options.storage.restore(backup: arguments[2], cluster: options.name, id: id)
         }
-        self.servers = servers
+        let system = ActorSystem("server-\(id.rawValue)", failureOutput: .none)
+        system.onLog { FileHandle.standardError.write(Data("\(id) \($0.level): \($0.text)\n".utf8)) }
+        return try await ActorCluster(options, in: system)
     }
 
     /// The first word is the number of a server, the second a command.
     private func run(_ words: [String]) async throws -> [String: Any] {
-        let (server, patience) = (servers[Int(words[0])! - 1], Self.patience)
+        let number = UInt64(words[0])!
+        if words[1] == "start" {
+            let server = try await start(NodeID(number))
+            servers.withLock { $0[number] = server }
+            return [:]
+        }
+        guard let server = servers.withLock({ $0[number] }) else { throw Failure(description: "the server is down") }
+        let patience = Self.patience
         switch words[1] {
         case "host":
             _ = try server.host(Notebook.self)

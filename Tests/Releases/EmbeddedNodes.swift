@@ -1,5 +1,5 @@
 // A program that embeds three Raft nodes. `Scripts/releases` links it with a release to write data, and with later
-// builds to read that data. So it uses only what every release offers.
+// builds to read that data.
 //
 // Arguments: MACHINE DIRECTORY SNAPSHOT-AFTER-ENTRIES WORD…. It appends the words, and prints each node's words on one
 // line. Without arguments, it prints the names of its state machines.
@@ -35,26 +35,24 @@ struct PlainWords: StateMachine {
     }
 }
 
-#if !WITHOUT_CODABLE_STATE_MACHINE
-    /// A list of words that the library encodes. JSON has no infinity, so the library chooses a form for it.
-    struct CodableWords: CodableStateMachine {
-        enum Command: Codable { case append(String, weight: Double) }
+/// A list of words that the library encodes. JSON has no infinity, so the library chooses a form for it.
+struct CodableWords: CodableStateMachine {
+    enum Command: Codable { case append(String, weight: Double) }
 
-        var words: [String] = []
-        var weight = 0.0
+    var words: [String] = []
+    var weight = 0.0
 
-        mutating func apply(_ command: Command) -> String {
-            switch command {
-            case .append(let word, let added):
-                words.append(word)
-                weight += added
-            }
-            return "\(words.count)"
+    mutating func apply(_ command: Command) -> String {
+        switch command {
+        case .append(let word, let added):
+            words.append(word)
+            weight += added
         }
-
-        func answer(_ separator: String) -> String { weight == .infinity ? words.joined(separator: separator) : "" }
+        return "\(words.count)"
     }
-#endif
+
+    func answer(_ separator: String) -> String { weight == .infinity ? words.joined(separator: separator) : "" }
+}
 
 @main
 enum EmbeddedNodes {
@@ -65,15 +63,11 @@ enum EmbeddedNodes {
         do {
             switch CommandLine.arguments.dropFirst().first {
             case "plain": try await run(PlainWords()) { try await $0.submit(Array($1.utf8), timeout: patience) }
-            #if WITHOUT_CODABLE_STATE_MACHINE
-                default: print("plain")
-            #else
-                case "codable":
-                    try await run(CodableWords()) {
-                        try await $0.submit(.append($1, weight: .infinity), timeout: patience)
-                    }
-                default: print("plain codable")
-            #endif
+            case "codable":
+                try await run(CodableWords()) {
+                    try await $0.submit(.append($1, weight: .infinity), timeout: patience)
+                }
+            default: print("plain codable")
             }
         } catch {
             fail("\(error)")

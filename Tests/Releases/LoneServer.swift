@@ -1,6 +1,5 @@
 // A cluster of one server without a port for peers. `Scripts/releases` writes and reads its data with
-// `conclave inspect`. It also compiles with release 0.4.0. Its types describe stored data: add to them, but change
-// nothing.
+// `conclave inspect`. Its types describe stored data: add to them, but change nothing.
 //
 // Arguments: DIRECTORY KIND,… [CLUSTER-NAME BACKUP]. It hosts these kinds, prints the port of its inspector, and runs
 // until its input ends.
@@ -63,32 +62,30 @@ struct Journal: DurableBehavior {
     }
 }
 
-#if !WITHOUT_DURABLE_AGENTS
-    struct Shelf: DurableAgentState {
-        static let kind = "shelf"
-        static let functions: [any AgentFunction<Shelf>.Type] = [Put.self]
-        var books: [String] = []
+struct Shelf: DurableAgentState {
+    static let kind = "shelf"
+    static let functions: [any AgentFunction<Shelf>.Type] = [Put.self]
+    var books: [String] = []
+}
+
+struct Put: AgentFunction {
+    static let name = "put"
+    let book: String
+
+    func callAsFunction(_ shelf: inout Shelf) -> Int {
+        shelf.books.append(book)
+        return shelf.books.count
     }
+}
 
-    struct Put: AgentFunction {
-        static let name = "put"
-        let book: String
+/// Its casts wait in the stored data while no server hosts the shelf.
+struct Donor: DurableBehavior {
+    static let kind = "donor"
 
-        func callAsFunction(_ shelf: inout Shelf) -> Int {
-            shelf.books.append(book)
-            return shelf.books.count
-        }
+    mutating func receive(_ book: consuming String, _ turn: inout Turn<Self>) throws {
+        try turn.cast(Put(book: book), to: "gifts")
     }
-
-    /// Its casts wait in the stored data while no server hosts the shelf.
-    struct Donor: DurableBehavior {
-        static let kind = "donor"
-
-        mutating func receive(_ book: consuming String, _ turn: inout Turn<Self>) throws {
-            try turn.cast(Put(book: book), to: "gifts")
-        }
-    }
-#endif
+}
 
 struct Tracer: DurableInstrument {
     @TaskLocal static var traceOfTurn: String?
@@ -113,10 +110,8 @@ enum LoneServer {
         let cluster = try await ActorCluster(options, in: system)
         if arguments[1].contains(Invoice.kind) { _ = try cluster.host(Invoice.self) }
         if arguments[1].contains(Journal.kind) { _ = try cluster.host(Journal.self) }
-        #if !WITHOUT_DURABLE_AGENTS
-            if arguments[1].contains(Shelf.kind) { _ = try cluster.host(Shelf.self) }
-            if arguments[1].contains(Donor.kind) { _ = try cluster.host(Donor.self) }
-        #endif
+        if arguments[1].contains(Shelf.kind) { _ = try cluster.host(Shelf.self) }
+        if arguments[1].contains(Donor.kind) { _ = try cluster.host(Donor.self) }
         let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: true)
         FileHandle.standardOutput.write(Data("\(inspector.address.port)\n".utf8))
         while readLine() != nil {}

@@ -1,5 +1,5 @@
 // The part of DurableServers that writes jobs in each state, and lets them end. Its types describe stored data: add to
-// them, but change nothing. `Scripts/releases` defines WITHOUT_JOB_OPTIONS for release 0.3.0.
+// them, but change nothing.
 
 import ConclaveCluster
 import Foundation
@@ -114,9 +114,7 @@ struct Chore<Name: KindName>: DurableJob {
         case "delayed", "due", "paused": throw Failure(description: "the attempt fails")
         case "cancelling": await Task { try? await Task.sleep(for: .seconds(3600)) }.value
         default:
-            #if !WITHOUT_JOB_OPTIONS
-                if words[1] == "checkpoint" { try attempt.saveCheckpoint(label) }
-            #endif
+            if words[1] == "checkpoint" { try attempt.saveCheckpoint(label) }
             try await Task.sleep(for: .seconds(3600))
         }
         throw Failure(description: "the recording takes too long")
@@ -124,9 +122,7 @@ struct Chore<Name: KindName>: DurableJob {
 
     /// The work of a later build.
     func finish(_ attempt: JobAttempt) throws -> String {
-        #if !WITHOUT_JOB_OPTIONS
-            if let last = try attempt.lastCheckpoint(as: String.self) { return "\(attempt.key) after \(last)" }
-        #endif
+        if let last = try attempt.lastCheckpoint(as: String.self) { return "\(attempt.key) after \(last)" }
         return "\(attempt.key) \(attempt.number == 1 ? "first" : "again")"
     }
 }
@@ -138,12 +134,6 @@ struct JobCommands {
 
     func run(_ words: [String]) async throws -> [String: Any] {
         switch words[0] {
-        case "has-options":
-            #if WITHOUT_JOB_OPTIONS
-                return ["answer": false]
-            #else
-                return ["answer": true]
-            #endif
         case "host-present": _ = try server.host(Starter<Present>.self)
         case "host-absent": _ = try server.host(Starter<Absent>.self)
         case "begin": recordedParts.withLock { _ = $0.insert(words[1][...]) }
@@ -177,12 +167,10 @@ struct JobCommands {
     private func recordOthers() throws {
         try record(LongDelay.self, delay: Notebook.century)
         try record(ShortDelay.self, delay: .seconds(5))
-        #if !WITHOUT_JOB_OPTIONS
-            let options = JobOptions(attempts: 1, pausesAfterLastAttempt: true)
-            try server.run(Chore<Pausing>.self, options: options) { try await $0.record($1) }
-            let other = JobKind(OtherType.kind, input: Int.self) { (_: JobOutcome<Int>) in StarterMessage.filler }
-            try server.run(other) { number, _ in number }
-        #endif
+        let options = JobOptions(attempts: 1, pausesAfterLastAttempt: true)
+        try server.run(Chore<Pausing>.self, options: options) { try await $0.record($1) }
+        let other = JobKind(OtherType.kind, input: Int.self) { (_: JobOutcome<Int>) in StarterMessage.filler }
+        try server.run(other) { number, _ in number }
     }
 
     private func finish<Name: KindName>(_ name: Name.Type) throws {
