@@ -1,6 +1,7 @@
 """The targets of a package, with the compiler options that its manifest gives them."""
 
 import json
+import re
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -57,6 +58,14 @@ def read_targets(package: Path, scratch: Path, platform: str) -> dict[str, Targe
         targets[name] = Target(name, folder, [folder / source for source in target["sources"]],
                                target.get("target_dependencies", []), is_c, target["type"] == "test", options)
     return targets
+
+
+def package_name(build: Path) -> str:
+    """That of a finished build. SwiftPM takes it from the name of the checkout's folder."""
+    found = re.search(r'"-package-name",\s*"([^"]+)"', (build / "description.json").read_text())
+    if not found:
+        raise Failed(f"{build}/description.json names no package")
+    return found[1]
 
 
 def with_dependencies(names: list[str], targets: dict[str, Target]) -> list[Target]:

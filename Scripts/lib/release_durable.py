@@ -16,7 +16,7 @@ from cluster import CheckFailed, check, eventually, free_base_port
 from load_servers import LoadServer
 from release_library import link
 from release_store import expect
-from release_support import PATIENCE, new_folder, pack, unpack, write_json
+from release_support import PATIENCE, WITH_SERVER_DOWN, new_folder, pack, unpack, write_json
 
 FILE = "durable.json"
 DATA, BACKUP = "durable.tar.xz", "durable-backup.tar.xz"
@@ -212,6 +212,9 @@ def verify_calls(servers: Servers, content: Content, start: int) -> None:
     add_lines(actors["both"], f"new-{start}")
     content["repeats"][words] = answer = servers.call(words)
     check(answer == f"line {len(actors['both']['state']['lines'])}", f"'{words}' gets '{answer}'")
+
+
+def verify_tokens(servers: Servers, content: Content, start: int) -> None:
     singleton = eventually(lambda: servers.command("token")["token"], PATIENCE, "the singleton starts")
     tokens = [singleton, servers.command(f"register new-{start}")["token"]]
     check(min(tokens) > content["token"], f"the fencing tokens {tokens} are not above {content['token']}")
@@ -238,6 +241,7 @@ def verify_data(archive: pathlib.Path, content: Content, program: pathlib.Path, 
             if start == 2:
                 resume(servers, content["actors"])
             verify_calls(servers, content, start)
+            verify_tokens(servers, content, start)
             # Some metrics appear after a server's first turn. Only a single server is sure to have run one.
             if start == 0 and count == 1 and archive.with_name(release_inspector.FILE).exists():
                 release_inspector.verify(archive.parent, servers.command("inspect")["port"])
@@ -256,6 +260,7 @@ def verify_with_server_down(archive: pathlib.Path, content: Content, program: pa
         await_due_timer(servers, actors)
         resume(servers, actors)
         verify_calls(servers, content, 0)
+        verify_tokens(servers, content, 0)
         servers.call("startJob new:job first")
         actors["new:job"] = servers.command("describe")["new:job"]
         actors["new:job"].update(waiting=0)
@@ -271,7 +276,8 @@ def verify_with_server_down(archive: pathlib.Path, content: Content, program: pa
 def verify(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) -> list[str]:
     """Returns what it has checked."""
     program, content = build(programs, work), json.loads((release / FILE).read_text())
-    for name, verify_archive in ((DATA, verify_data), (DATA, verify_with_server_down), (BACKUP, verify_data)):
+    with_server_down = [(DATA, verify_with_server_down)] if release.name in WITH_SERVER_DOWN else []
+    for name, verify_archive in ((DATA, verify_data), (BACKUP, verify_data), *with_server_down):
         try:
             verify_archive(release / name, copy.deepcopy(content), program, work)
         except CheckFailed as failure:

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, TypedDict
 from cluster import CheckFailed, check, eventually
 from release_durable import PARTS, Servers, build, running
 from release_routes import fetch
-from release_support import PATIENCE, new_folder, pack, unpack, write_json
+from release_support import PATIENCE, WITH_SERVER_DOWN, new_folder, pack, unpack, write_json
 
 FILE = "jobs.json"
 DATA, BACKUP = "jobs.tar.xz", "jobs-backup.tar.xz"
@@ -237,7 +237,8 @@ def verify_backup(archive: pathlib.Path, jobs: Jobs, program: pathlib.Path, work
 def verify(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) -> list[str]:
     """Returns what it has checked."""
     program, jobs = build(programs, work), json.loads((release / FILE).read_text())
-    for name, verify_archive in ((DATA, verify_data), (DATA, verify_with_server_down), (BACKUP, verify_backup)):
+    with_server_down = [(DATA, verify_with_server_down)] if release.name in WITH_SERVER_DOWN else []
+    for name, verify_archive in ((DATA, verify_data), (BACKUP, verify_backup), *with_server_down):
         try:
             verify_archive(release / name, jobs, program, work)
         except CheckFailed as failure:

@@ -11,6 +11,7 @@ from typing import Any, TypedDict
 from cluster import CheckFailed, Client, Cluster, ReplyError, check, eventually
 from release_support import (
     PATIENCE,
+    WITH_SERVER_DOWN,
     Node,
     fields,
     insist,
@@ -316,7 +317,8 @@ def verify(release: pathlib.Path, binary: str, work: pathlib.Path) -> list[str]:
         except CheckFailed as failure:
             raise CheckFailed(f"{kind}.tar.xz: {failure}") from None
     try:
-        verify_with_server_down(release, binary, work)
+        if release.name in WITH_SERVER_DOWN:
+            verify_with_server_down(release, binary, work)
     except CheckFailed as failure:
         raise CheckFailed(f"cluster.tar.xz, with a server down: {failure}") from None
     return [f"the {kind} opens" for kind in kinds]

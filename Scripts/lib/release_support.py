@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from cluster import CheckFailed, Client, ProtocolError, ReplyError, check, eventually, free_base_port
+from release_builds import LAST_RELEASE
 from server import Server, node_command
 
 # In seconds. Only ends a hang.
@@ -23,6 +24,10 @@ PROCESS_FILES = {"log", "pid", "lock", "LOCK"}
 
 # The codes of errors that an election or a slow disk can cause.
 TRANSIENT_ERRORS = ("BUSY", "CLUSTERDOWN", "TIMEOUT", "UNKNOWN")
+
+# The folders that are also opened with a server down. The first three have the oldest versions of an actor cluster's
+# table. A build must raise those versions without the third server.
+WITH_SERVER_DOWN = ("0.2.0", "0.3.0", "0.4.0", LAST_RELEASE)
 
 
 def new_folder(work: pathlib.Path) -> pathlib.Path:
