@@ -38,7 +38,7 @@ import Testing
 
     @Test("a delivery checker reports early, late, duplicated and lost messages")
     func deliveryChecker() {
-        var checker = Checkers.Delivery()
+        var checker = DeliveryChecker()
         let first = checker.sent(from: 1, to: 2)
         let second = checker.sent(from: 1, to: 2)
         #expect(checker.received(second, from: 1, by: 2)?.contains("before message 0") == true)
@@ -51,7 +51,7 @@ import Testing
 
     @Test("a lifecycle checker reports hooks and messages in the wrong order")
     func lifecycleChecker() {
-        var checker = Checkers.Lifecycle()
+        var checker = LifecycleChecker()
         #expect(checker.received(1) != nil)
         #expect(checker.started(1) == nil)
         #expect(checker.received(1) == nil)

@@ -16,8 +16,8 @@ struct ContractWorld {
     /// The checkers. Used on the simulation's thread only.
     final class Watchers: Sendable {
         private struct State {
-            var delivery = Checkers.Delivery()
-            var lives = Checkers.Lifecycle()
+            var delivery = DeliveryChecker()
+            var lives = LifecycleChecker()
             var asksOpen = 0
             var restarts = 0
         }

@@ -1,22 +1,5 @@
 internal import Synchronization
 
-/// No longer thrown: `Context.blocking` always runs its code.
-@available(*, deprecated, message: "Context.blocking always runs its code. Remove the handling of this error.")
-public enum BlockingError: Error, Hashable {
-    /// Blocking code already occupies `limit` threads, and one more could leave none to run actors.
-    case tooManyThreads(limit: Int)
-}
-
-@available(*, deprecated)
-extension BlockingError: CustomStringConvertible {
-    /// A human-readable description.
-    public var description: String {
-        switch self {
-        case .tooManyThreads(let limit): "\(limit) threads of this process are already running blocking code"
-        }
-    }
-}
-
 extension Context {
     /// Runs blocking code on this thread while another thread runs the other actors.
     ///

@@ -2,8 +2,7 @@
 ///
 /// Call `sent` for each message, put its number into the message, and call `received` at the other side. Use a checker
 /// in one simulation only, on its thread.
-@available(*, deprecated, message: "It tests the library itself. State your own properties with Simulation.always.")
-public struct DeliveryChecker: Sendable {
+struct DeliveryChecker: Sendable {
     private struct Pair: Hashable, Comparable {
         var sender: Int
         var receiver: Int
@@ -20,18 +19,15 @@ public struct DeliveryChecker: Sendable {
 
     private var pairs: [Pair: Progress] = [:]
 
-    /// Creates a checker.
-    public init() {}
-
     /// The number of the next message from `sender` to `receiver`, starting at 0.
-    public mutating func sent(from sender: Int, to receiver: Int) -> Int {
+    mutating func sent(from sender: Int, to receiver: Int) -> Int {
         let pair = Pair(sender: sender, receiver: receiver)
         pairs[pair, default: Progress()].sent += 1
         return pairs[pair, default: Progress()].sent - 1
     }
 
     /// Records that a message arrived. Returns nil, or a description of the violation.
-    public mutating func received(_ number: Int, from sender: Int, by receiver: Int) -> String? {
+    mutating func received(_ number: Int, from sender: Int, by receiver: Int) -> String? {
         let pair = Pair(sender: sender, receiver: receiver)
         let progress = pairs[pair] ?? Progress()
         let what = "message \(number) from actor \(sender) to actor \(receiver)"
@@ -45,7 +41,7 @@ public struct DeliveryChecker: Sendable {
     /// Call this when no message is in transit. Returns nil, or how many messages are missing.
     ///
     /// - Parameter deadLetters: the number of dead letters, which are not missing.
-    public func missing(deadLetters: Int = 0) -> String? {
+    func missing(deadLetters: Int = 0) -> String? {
         let lost = pairs.filter { $0.value.received < $0.value.sent }.sorted { $0.key < $1.key }
         let count = lost.reduce(0) { $0 + $1.value.sent - $1.value.received }
         guard count != deadLetters else { return nil }

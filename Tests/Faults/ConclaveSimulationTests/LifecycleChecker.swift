@@ -1,8 +1,7 @@
 /// Checks that each incarnation of an actor starts once, and receives messages only between its start and its end.
 ///
 /// Methods return nil, or a description of the violation. Use a checker in one simulation only, on its thread.
-@available(*, deprecated, message: "It tests the library itself. State your own properties with Simulation.always.")
-public struct LifecycleChecker: Sendable {
+struct LifecycleChecker: Sendable {
     private enum Life {
         case running
         /// After a handler threw, only `stopping` may follow.
@@ -13,11 +12,8 @@ public struct LifecycleChecker: Sendable {
     private var lives: [Int: Life] = [:]
     private var starts: [Int: Int] = [:]
 
-    /// Creates a checker.
-    public init() {}
-
     /// Call this in the `started` hook.
-    public mutating func started(_ actor: Int) -> String? {
+    mutating func started(_ actor: Int) -> String? {
         defer {
             lives[actor] = .running
             starts[actor, default: 0] += 1
@@ -27,7 +23,7 @@ public struct LifecycleChecker: Sendable {
     }
 
     /// Call this for each received message.
-    public mutating func received(_ actor: Int) -> String? {
+    mutating func received(_ actor: Int) -> String? {
         switch lives[actor] {
         case .running: nil
         case .failing: "actor \(actor) received a message after it had failed"
@@ -37,10 +33,10 @@ public struct LifecycleChecker: Sendable {
     }
 
     /// Call this before a handler throws.
-    public mutating func failing(_ actor: Int) { lives[actor] = .failing }
+    mutating func failing(_ actor: Int) { lives[actor] = .failing }
 
     /// Call this in the `stopping` hook.
-    public mutating func stopping(_ actor: Int) -> String? {
+    mutating func stopping(_ actor: Int) -> String? {
         defer { lives[actor] = .ended }
         switch lives[actor] {
         case .running, .failing: return nil
@@ -50,5 +46,5 @@ public struct LifecycleChecker: Sendable {
     }
 
     /// The number of times the actor has started.
-    public func starts(of actor: Int) -> Int { starts[actor] ?? 0 }
+    func starts(of actor: Int) -> Int { starts[actor] ?? 0 }
 }
