@@ -19,10 +19,10 @@ extension Benchmark {
 }
 
 /// An instrument whose methods do nothing.
-private struct Nothing: Instrument {}
+private struct Nothing: ActorInstrument {}
 
 /// A typical instrument: measures the time from sending a message to the start of its handler.
-private final class Waits: Instrument {
+private final class Waits: ActorInstrument {
     private let sum = Atomic<UInt64>(0)
 
     func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64 { DispatchTime.now().uptimeNanoseconds }

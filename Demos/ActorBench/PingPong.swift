@@ -51,7 +51,7 @@ private struct Pinger: Behavior {
     }
 }
 
-func conclavePingPong(_ pairs: Int, _ rounds: Int, _ instrument: (any Instrument)? = nil) async throws -> Double {
+func conclavePingPong(_ pairs: Int, _ rounds: Int, _ instrument: (any ActorInstrument)? = nil) async throws -> Double {
     try await withSystem(instrument) { system in
         let done = Latch(pairs)
         let pingers = try (0..<pairs).map { _ in

@@ -13,7 +13,7 @@ func rate(_ operations: Int, _ body: () async throws -> Void) async rethrows -> 
 
 /// Runs `body` with an actor system that is shut down afterwards.
 func withSystem<Result: Sendable>(
-    _ instrument: (any Instrument)? = nil,
+    _ instrument: (any ActorInstrument)? = nil,
     _ body: (ActorSystem) async throws -> Result
 ) async throws -> Result {
     let system = ActorSystem("bench", instrument: instrument)

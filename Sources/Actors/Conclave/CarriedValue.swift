@@ -1,4 +1,4 @@
-/// A task-local value that follows messages, such as the context of a trace. See `Instrument.carriedValues`.
+/// A task-local value that follows messages, such as the context of a trace. See `ActorInstrument.carriedValues`.
 ///
 /// ```swift
 /// struct Traces: ActorInstrument {

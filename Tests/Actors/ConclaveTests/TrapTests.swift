@@ -272,7 +272,7 @@
         @Test("a trap in an instrument loses only the message that it was called for")
         func instrumentAmidMessages() async {
             await #expect(processExitsWith: .success) {
-                struct Once: Instrument {
+                struct Once: ActorInstrument {
                     let count = Counter()
                     func handlerBegins(in actor: ActorInfo, mark: UInt64?) {
                         guard actor.path == "/actor" else { return }
@@ -310,7 +310,7 @@
     }
 
     /// Traps when it is called for certain actors.
-    private struct TrappingInstrument: Instrument {
+    private struct TrappingInstrument: ActorInstrument {
         func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64 {
             if actor.path == "/target" { trap("overflow") }
             return 0

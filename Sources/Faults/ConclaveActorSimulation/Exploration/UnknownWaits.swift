@@ -35,7 +35,7 @@ private struct RealTimeWait: Error, CustomStringConvertible {
 }
 
 /// The instrument of an explored run's machines.
-struct HandlerWatch: Instrument {
+struct HandlerWatch: ActorInstrument {
     private let world: SimulatedWorld
     private let examined: Int?
 

@@ -122,7 +122,7 @@ struct SteppedWorld {
     let time = VirtualTime()
     let system: ActorSystem
 
-    init(restartIntensity: RestartIntensity = .default, instrument: (any Instrument)? = nil, seed: UInt64 = 0) {
+    init(restartIntensity: RestartIntensity = .default, instrument: (any ActorInstrument)? = nil, seed: UInt64 = 0) {
         system = ActorSystem(
             "stepped",
             scheduler: scheduler,

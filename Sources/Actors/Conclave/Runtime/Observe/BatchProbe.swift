@@ -60,7 +60,7 @@ enum MessageLayout<Message> {
 
 extension ActorCell {
     /// The system's instrument, read without retaining the system.
-    var instrument: UnsafePointer<any Instrument>? { owningSystem._withUnsafeGuaranteedRef { $0.instrument } }
+    var instrument: UnsafePointer<any ActorInstrument>? { owningSystem._withUnsafeGuaranteedRef { $0.instrument } }
 
     @usableFromInline
     func reportHandlerBegin(mark: UInt64) {

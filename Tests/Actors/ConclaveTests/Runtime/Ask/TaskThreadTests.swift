@@ -87,7 +87,7 @@ struct TaskThreadTests {
 
     @Test("with trap isolation, an instrument or the option off, no task lends its thread")
     func forbidden() async throws {
-        struct Nothing: Instrument {}
+        struct Nothing: ActorInstrument {}
         var systems = [
             ActorSystem("own threads", borrowsTaskThreads: false),
             ActorSystem("instrument", instrument: Nothing(), borrowsTaskThreads: true),

@@ -5,7 +5,7 @@ import Testing
 
 @Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct InstrumentTests {
     /// Notes each call. The mark of a message is its number.
-    private struct Recorder: Instrument {
+    private struct Recorder: ActorInstrument {
         let journal = Journal<String>()
         let sent = Journal<Int>()
 

@@ -26,9 +26,7 @@
 ///
 /// A mark is a number that the instrument chooses, such as a time. It travels with the message. <doc:Observability> has
 /// an example.
-///
-/// Write `ActorInstrument` in your code, because swift-distributed-tracing also declares an `Instrument`.
-public protocol Instrument: Sendable {
+public protocol ActorInstrument: Sendable {
     /// The task-local values that follow each message to its handler. Read once, when the system is made.
     var carriedValues: [CarriedValue] { get }
     /// Returns the mark for a message that is about to be sent, by `sender` if it comes from an actor.
@@ -66,10 +64,7 @@ public protocol Instrument: Sendable {
     func actorEnded(_ actor: ActorInfo, reason: ExitReason)
 }
 
-/// A name for `Instrument` that does not clash with `import Tracing`.
-public typealias ActorInstrument = Instrument
-
-extension Instrument {
+extension ActorInstrument {
     /// None.
     public var carriedValues: [CarriedValue] { [] }
     /// Returns 0.
@@ -86,7 +81,7 @@ extension Instrument {
 
 /// An instrument's view of an actor, which is cheap to copy and computes its properties on demand.
 ///
-/// `Instrument.handlerEnded` has an example.
+/// `ActorInstrument.handlerEnded` has an example.
 public struct ActorInfo: Sendable, Hashable {
     private let cell: ActorCell
 
