@@ -32,16 +32,17 @@
 /// - The actor ends or restarts only after `stopping` has returned. Its task is cancelled only by a kill or by the
 ///   `shutdown` timeout. An error is reported as a failure, and becomes the exit reason unless the actor has failed.
 /// - Declare each hook once. If a type has both forms, only the synchronous one runs.
-/// - Generic code that wraps another behaviour reaches only its synchronous hooks. The compiler warns about an `await`
-///   before such a call.
+/// - Generic code that wraps an `AsyncBehavior` calls its hooks with `try await`. From a synchronous function, it
+///   reaches only the synchronous hooks.
 public protocol AsyncBehavior: ActorBehavior, SendableMetatype {
     /// The messages that this actor takes.
     associatedtype Message
 
-    // Hidden from other modules, whose methods still satisfy them. If they were visible, generic code would have to
-    // call the hooks with `try await` in asynchronous functions, and programs written against 0.1.0 would not compile.
-    @_spi(Hooks) mutating func started(_ context: borrowing Context<Message>) async throws
-    @_spi(Hooks) mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) async throws
+    /// The form of `started` that may await. Messages wait until it returns.
+    mutating func started(_ context: borrowing Context<Message>) async throws
+
+    /// The form of `stopping` that may await. The actor ends or restarts only after it has returned.
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) async throws
 
     /// Handles one message before the next is received, failing the actor with `ExitReason.failed` if it throws.
     ///

@@ -64,8 +64,6 @@ extension AsyncBehavior {
         incarnation.behavior(Self.self).deinitialize(count: 1)
     }
 
-    // These two are not inlinable, because the asynchronous requirements are hidden from other modules.
-
     @usableFromInline
     static func beginStarted(_ runnable: RunnableCell) {
         runnable.incarnation.beginHook(.started) {

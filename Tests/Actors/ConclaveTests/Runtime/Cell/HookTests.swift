@@ -288,13 +288,15 @@ import Testing
         await world.shutdown()
     }
 
-    /// Compiles with 0.1.0, and so must compile with each later release.
-    private struct Resetting<Inner: AsyncBehavior>: AsyncBehavior where Inner.Message == Int {
+    private struct AsyncWrapper<Inner: AsyncBehavior>: AsyncBehavior {
         var inner: Inner
 
-        mutating func receive(_ message: consuming Int, _ context: borrowing Context<Int>) async throws {
-            inner.stopping(.normal, context)
-            try inner.started(context)
+        mutating func started(_ context: borrowing Context<Inner.Message>) async throws {
+            try await inner.started(context)
+        }
+        mutating func receive(_ message: consuming Inner.Message, _ context: borrowing Context<Inner.Message>) {}
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Inner.Message>) async throws {
+            try await inner.stopping(reason, context)
         }
     }
 
@@ -306,12 +308,51 @@ import Testing
         mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) { journal.note("stopping") }
     }
 
-    @Test("generic code calls synchronous hooks from an async handler without await")
-    func calledFromHandler() async throws {
-        try world.system.spawn { Resetting(inner: Noting(journal: journal)) }.send(1)
+    @Test("a generic behaviour that awaits the hooks reaches the asynchronous ones")
+    func wrappedAsynchronous() async throws {
+        let cart = try world.system.spawn { AsyncWrapper(inner: Cart(journal: journal)) }
+        world.advance(by: .seconds(1))
+        #expect(journal.entries == ["loaded"])
+        cart.stop()
         world.settle()
-        #expect(journal.entries == ["stopping", "started"])
+        world.advance(by: .seconds(1))
+        #expect(journal.entries == ["loaded", "saved"])
         await world.shutdown()
+    }
+
+    @Test("a generic behaviour that awaits the hooks runs synchronous ones once")
+    func awaitedSynchronous() async throws {
+        try world.system.spawn("a") { AsyncWrapper(inner: Noting(journal: journal)) }.stop()
+        world.settle()
+        try world.system.spawn("b") { AsyncWrapper(inner: AsyncDiary()) }.stop()
+        world.settle()
+        try world.system.spawn("c") { AsyncWrapper(inner: Plain()) }.stop()
+        world.settle()
+        #expect(journal.entries == ["started", "stopping"])
+        let expected = [
+            "/a ended: shutdown", "/b failed: DiskFull()", "/b ended: failed(DiskFull())", "/c ended: shutdown",
+        ]
+        #expect(events.entries == expected)
+        await world.shutdown()
+    }
+
+    private struct Twofold: AsyncBehavior {
+        let journal: Journal<String>
+
+        mutating func started(_ context: borrowing Context<Int>) { journal.note("started") }
+        mutating func started(_ context: borrowing Context<Int>) async { journal.note("async started") }
+        mutating func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) { journal.note("stopping") }
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) async {
+            journal.note("async stopping")
+        }
+    }
+
+    @Test("if a behaviour has both forms of a hook, only the synchronous one runs")
+    func bothForms() async throws {
+        try world.system.spawn { Twofold(journal: journal) }
+        await world.shutdown()
+        #expect(journal.entries == ["started", "stopping"])
     }
 
     @Test("a hook that hangs before its first await is abandoned and cancelled", arguments: [false, true])
