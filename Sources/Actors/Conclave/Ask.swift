@@ -65,23 +65,7 @@ extension Context {
     /// Never blocks: this actor continues with its mailbox. The reply arrives in order with other messages from
     /// `target`. When the incarnation ends, the ask is cancelled, unless it was made in `stopping`.
     ///
-    /// - Parameters:
-    ///   - target: the actor to ask.
-    ///   - timeout: how long to wait.
-    ///   - request: makes the message with the token that `target` replies through.
-    ///   - message: makes this actor's message from the reply or the `AskError`. Called when the message is received.
-    /// - Returns: a value for `cancel`.
-    @inlinable @discardableResult
-    public func ask<Other, Value>(
-        _ target: ActorRef<Other>,
-        timeout: Duration = .seconds(5),
-        _ request: (Reply<Value>) -> sending Other,
-        _ message: @escaping (Result<Value, any Error>) -> Message
-    ) -> PendingAsk {
-        ask(target, timeout: timeout, holdingMailbox: false, request, message)
-    }
-
-    /// Like the other `ask`. With `holdingMailbox`, the reply or error is the next message that this actor receives.
+    /// With `holdingMailbox`, the reply or error is the next message that this actor receives:
     ///
     /// ```swift
     /// context.ask(account, holdingMailbox: true, { .balance($0) }) { .found($0) }
@@ -91,11 +75,19 @@ extension Context {
     /// The reply therefore overtakes them, even those that `target` has sent earlier. Stops, kills and the ends of
     /// children are handled meanwhile: see `OnStop`. If a handler makes several such asks, their replies wait until the
     /// last one has arrived. Actors that wait for each other in this way time out.
+    ///
+    /// - Parameters:
+    ///   - target: the actor to ask.
+    ///   - timeout: how long to wait.
+    ///   - holds: whether all other messages wait for the reply or error.
+    ///   - request: makes the message with the token that `target` replies through.
+    ///   - message: makes this actor's message from the reply or the `AskError`. Called when the message is received.
+    /// - Returns: a value for `cancel`.
     @inlinable @discardableResult
     public func ask<Other, Value>(
         _ target: ActorRef<Other>,
         timeout: Duration = .seconds(5),
-        holdingMailbox holds: Bool,
+        holdingMailbox holds: Bool = false,
         _ request: (Reply<Value>) -> sending Other,
         _ message: @escaping (Result<Value, any Error>) -> Message
     ) -> PendingAsk {

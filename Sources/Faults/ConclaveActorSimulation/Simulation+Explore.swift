@@ -24,10 +24,18 @@ extension Simulation {
     /// Without a limit, the search ends after 10,000 seeds or 10 s. Progress goes to standard error every 15 s, and
     /// so does a line with what was tested. That line warns if the time ran out after fewer than 20 seeds.
     ///
+    /// A nightly job can cover new seeds:
+    ///
+    /// ```swift
+    /// try Simulation.explore(for: .seconds(600), startingAt: 50_000, twoTellers)
+    /// ```
+    ///
     /// - Parameters:
     ///   - seeds: the maximum number of runs, at least 1. With only this limit, the result is the same on any machine,
     ///     unless a single step takes half a second.
     ///   - time: the real time after which no further seed begins.
+    ///   - first: the first seed. `body` always runs with seed 0 first, because the length of that run determines the
+    ///     others.
     ///   - body: sets up and runs one simulation. It must start from the same state each time. All machines crash when
     ///     it returns, so actors and closures may hold the simulation.
     /// - Returns: the number of runs.
@@ -36,23 +44,7 @@ extension Simulation {
     public static func explore(
         seeds: Int? = nil,
         for time: Duration? = nil,
-        _ body: (Simulation) throws -> Void
-    ) throws(ExplorationFailure) -> Int {
-        try explore(seeds: seeds, for: time, startingAt: 0, body)
-    }
-
-    /// Like ``explore(seeds:for:_:)``, but begins with the seed `first`, so that a nightly job covers new seeds.
-    ///
-    /// ```swift
-    /// try Simulation.explore(for: .seconds(600), startingAt: 50_000, twoTellers)
-    /// ```
-    ///
-    /// It first runs `body` with seed 0, because the length of that run determines the others.
-    @discardableResult
-    public static func explore(
-        seeds: Int? = nil,
-        for time: Duration? = nil,
-        startingAt first: UInt64,
+        startingAt first: UInt64 = 0,
         _ body: (Simulation) throws -> Void
     ) throws(ExplorationFailure) -> Int {
         let coverage = try cover(seeds: seeds, for: time, startingAt: first, body)
@@ -101,7 +93,7 @@ extension Simulation {
     /// ```
     ///
     /// The code holds for the same program and the same release of this library. After a change of either, it may
-    /// stand for another run, so check a correction with ``explore(seeds:for:_:)``.
+    /// stand for another run, so check a correction with ``explore(seeds:for:startingAt:_:)``.
     ///
     /// - Parameters:
     ///   - code: the `replayCode` of an `ExplorationFailure`, which is in the last line of its report.

@@ -24,6 +24,8 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
     /// Makes a supervisor without children.
     ///
     /// - Parameters:
+    ///   - limit: the most children at a time. Further starts fail with `TooManyChildren`. A child counts until it has
+    ///     ended permanently, also while it waits to restart.
     ///   - options: used for every child.
     ///   - intensity: how often children may be restarted; nil for that of the supervisor's own `SpawnOptions`. If each
     ///     child has its own budget, a child that exceeds it ends and the others keep running. If the budget is shared,
@@ -31,20 +33,7 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
     ///   - autoShutdown: whether the supervisor ends when its significant children have ended.
     ///   - make: makes a child's behaviour, once for each incarnation.
     public init(
-        options: SpawnOptions = SpawnOptions(),
-        intensity: RestartIntensity? = nil,
-        autoShutdown: AutoShutdown = .never,
-        _ make: @escaping @Sendable (Argument) throws -> Child
-    ) {
-        self.init(limit: .max, options: options, intensity: intensity, autoShutdown: autoShutdown, make)
-    }
-
-    /// Makes a supervisor that has at most `limit` children, and refuses further starts with `TooManyChildren`.
-    ///
-    /// A child counts until it has ended permanently, also while it waits to restart. The other initialiser describes
-    /// the other parameters.
-    public init(
-        limit: Int,
+        limit: Int = .max,
         options: SpawnOptions = SpawnOptions(),
         intensity: RestartIntensity? = nil,
         autoShutdown: AutoShutdown = .never,
@@ -169,23 +158,16 @@ extension ActorRef {
     ///
     /// ``DynamicSupervisor`` has an example.
     ///
-    /// The timeout is 30 s longer than the child's shutdown time, or 30 s if the child has none.
-    ///
+    /// - Parameters:
+    ///   - child: the child to stop. It stops even after a timeout.
+    ///   - timeout: how long to wait. Nil means 30 s longer than the child's shutdown time, or 30 s if it has none.
     /// - Throws: `AskError`.
-    public func stop<Argument, ChildMessage>(_ child: ActorRef<ChildMessage>) async throws
-    where Message == DynamicSupervisorMessage<Argument, ChildMessage> {
-        let shutdownTime: Duration = if case .timeout(let time) = child.cell.shutdown { time } else { .zero }
-        try await stop(child, timeout: shutdownTime + ActorSystem.shutdownTime)
-    }
-
-    /// Like the other `stop`, to which a call without `timeout` resolves. The child stops even after a timeout.
-    /// - Throws: `AskError`.
-    @_disfavoredOverload
     public func stop<Argument, ChildMessage>(
         _ child: ActorRef<ChildMessage>,
-        timeout: Duration = .seconds(5)
+        timeout: Duration? = nil
     ) async throws where Message == DynamicSupervisorMessage<Argument, ChildMessage> {
-        try await ask(timeout: timeout) { .stop(child, $0) }
+        let shutdownTime: Duration = if case .timeout(let time) = child.cell.shutdown { time } else { .zero }
+        try await ask(timeout: timeout ?? shutdownTime + ActorSystem.shutdownTime) { .stop(child, $0) }
     }
 
     /// Returns this dynamic supervisor's children in start order, including those waiting to restart.

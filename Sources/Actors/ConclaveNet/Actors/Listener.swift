@@ -84,31 +84,16 @@ extension Listener where Accepted: ConnectionBehavior {
     ///   - socket: a socket from ``Socket/listen(on:backlog:)``.
     ///   - maximumConnections: how many connections are served at a time.
     ///   - outputLimitBytes: the maximum number of unsent bytes per connection. See ``Connection/send(_:)``.
+    ///   - readAheadLimitBytes: while a client does not read, its connection reads ahead up to `outputLimitBytes`. The
+    ///     connections share this limit for that, and two at a time may exceed it. It must not be negative, and `.max`
+    ///     means no shared limit. Nil means 32 MiB, or twice the output limit if that is more.
     ///   - onEvent: called on the listener's actor when a connection is not served. Must not block.
     ///   - makeActor: makes the behaviour of a new connection's actor.
     public init(
         on socket: Socket,
         maximumConnections: Int = 10_000,
         outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
-        onEvent: @escaping @Sendable (ListenerEvent) -> Void = { _ in },
-        makeActor: @escaping @Sendable (Connection) throws -> Accepted
-    ) {
-        self.init(on: socket, maximumConnections, outputLimitBytes, events: nil, onEvent, makeActor)
-        acceptor.logsEvents = true
-    }
-
-    /// Makes the behaviour of a listener with its own limit for reading ahead.
-    ///
-    /// While a client does not read, its connection reads ahead up to `outputLimitBytes`. The connections share
-    /// `readAheadLimitBytes` for that, and two at a time may exceed it. It must not be negative, and `.max` means no
-    /// shared limit. Other listeners have 32 MiB, or twice the output limit if that is more.
-    ///
-    /// For the other parameters, see ``init(on:maximumConnections:outputLimitBytes:onEvent:makeActor:)``.
-    public init(
-        on socket: Socket,
-        maximumConnections: Int = 10_000,
-        outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
-        readAheadLimitBytes: Int,
+        readAheadLimitBytes: Int? = nil,
         onEvent: @escaping @Sendable (ListenerEvent) -> Void = { _ in },
         makeActor: @escaping @Sendable (Connection) throws -> Accepted
     ) {

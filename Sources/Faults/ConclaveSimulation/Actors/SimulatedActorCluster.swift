@@ -115,13 +115,9 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
 
     /// Starts a new server with the next id and an empty disk. It waits until `ActorCluster.add` adds it.
     ///
+    /// - Parameter mayVote: the server's value of `ActorClusterOptions.mayVote`.
     /// - Throws: any error from starting the server.
-    public func startJoiningServer() throws -> ActorCluster { try startJoiningServer(mayVote: true) }
-
-    /// Like ``startJoiningServer()``, with this value of `ActorClusterOptions.mayVote`.
-    ///
-    /// - Throws: any error from starting the server.
-    public func startJoiningServer(mayVote: Bool) throws -> ActorCluster {
+    public func startJoiningServer(mayVote: Bool = true) throws -> ActorCluster {
         let id = site.withRecord { $0.nextID() }
         try start(id, founders: .unknown, mayVote: mayVote)
         site.withRecord { $0.places.append(id) }
@@ -160,10 +156,8 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     /// In `Simulation.explore`, the seed also aims *surprises* at durable actors, jobs and watches during this time: a
     /// turn or an attempt runs again or late, an answer is lost, an attempt times out after its effect, a watch skips
     /// states. `explore` removes the faults and surprises that a failure does not need, and reports the others.
-    public func injectFaults(for duration: Duration) { injectFaults(for: duration, surprises: true) }
-
-    /// Like ``injectFaults(for:)``. If `surprises` is false, only servers, disks, clocks and links fail.
-    public func injectFaults(for duration: Duration, surprises: Bool) {
+    /// If `surprises` is false, only servers, disks, clocks and links fail.
+    public func injectFaults(for duration: Duration, surprises: Bool = true) {
         let duration = duration.asFaultLength
         let weights = FaultKind.survivable.merging([.stop: 3], uniquingKeysWith: +)
         let driver = startFaults(weights, for: duration, lease: world.options.lease)

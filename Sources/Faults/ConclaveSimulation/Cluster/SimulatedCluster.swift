@@ -44,24 +44,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     /// }
     /// ```
     ///
-    /// - Parameters:
-    ///   - simulation: the simulation to run in.
-    ///   - count: the number of nodes, 1 to 9.
-    ///   - options: changes the options of all nodes. Unlike a real node, they start with a request timeout of 2 s, and
-    ///     with frequent snapshots and a short tail of the log, which the seed chooses. `cluster`, `id`, `members` and
-    ///     `isNewCluster` must stay as they are.
-    ///   - machine: creates an empty state machine each time a node starts.
-    /// - Throws: any error from starting a node.
-    public convenience init(
-        _ simulation: Simulation,
-        nodes count: Int,
-        options: (inout RaftNodeOptions) -> Void = { _ in },
-        machine: @escaping @Sendable (NodeID) -> Machine
-    ) throws {
-        try self.init(simulation, nodes: count, options: options, machine: machine, setUp: { _, _ in })
-    }
-
-    /// Creates a cluster whose machines also run your own actors, such as the work of the leader.
+    /// Its machines can also run your own actors, such as the work of the leader:
     ///
     /// ```swift
     /// let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in
@@ -77,7 +60,9 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     /// - Parameters:
     ///   - simulation: the simulation to run in.
     ///   - count: the number of nodes, 1 to 9.
-    ///   - options: changes the options of all nodes, as in the initializer without `setUp`.
+    ///   - options: changes the options of all nodes. Unlike a real node, they start with a request timeout of 2 s, and
+    ///     with frequent snapshots and a short tail of the log, which the seed chooses. `cluster`, `id`, `members` and
+    ///     `isNewCluster` must stay as they are.
     ///   - machine: creates an empty state machine each time a node starts.
     ///   - setUp: spawns your actors in the node's system, each time a node has started. A crash ends them.
     /// - Throws: any error from starting a node, or from `setUp`.
@@ -86,7 +71,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
         nodes count: Int,
         options: (inout RaftNodeOptions) -> Void = { _ in },
         machine: @escaping @Sendable (NodeID) -> Machine,
-        setUp: @escaping @Sendable (RaftNode<Machine>, ActorSystem) throws -> Void
+        setUp: @escaping @Sendable (RaftNode<Machine>, ActorSystem) throws -> Void = { _, _ in }
     ) throws {
         var node = RaftNodeOptions.simulated
         node.scaleSnapshots(seed: simulation.seed, entries: 100, growingFrom: 5, entryBytes: 32)

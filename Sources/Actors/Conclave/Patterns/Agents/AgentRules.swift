@@ -33,18 +33,7 @@ public struct AgentRules<State: Sendable>: Sendable {
     /// ```
     public init(
         onError: AgentErrorMode<State> = .fail,
-        validator: (@Sendable (State) throws -> Void)? = nil,
-        errorHandler: (@Sendable (any Error, State) -> Void)? = nil
-    ) {
-        self.init(onError: onError, copiesForSnapshots: true, validator: validator, errorHandler: errorHandler)
-    }
-
-    /// Creates rules that also set `copiesForSnapshots`. A call without that argument resolves to the other
-    /// initialiser, and so copies.
-    @_disfavoredOverload
-    public init(
-        onError: AgentErrorMode<State> = .fail,
-        copiesForSnapshots: Bool = false,
+        copiesForSnapshots: Bool = true,
         validator: (@Sendable (State) throws -> Void)? = nil,
         errorHandler: (@Sendable (any Error, State) -> Void)? = nil
     ) {
