@@ -25,35 +25,15 @@ public struct Agent<State: Sendable>: Sendable {
         self.init(try? system.spawn(nil, options: SpawnOptions().forAgent, recipe.behavior), recipe, system)
     }
 
-    /// Makes an agent with a name, or one that its supervisor restarts.
-    ///
-    /// - Parameters:
-    ///   - state: the initial state.
-    ///   - system: the agent is a child of its root.
-    ///   - name: unique among the root's children.
-    ///   - options: if the restart type is not `temporary`, an action that throws in mode `fail` fails the actor. Its
-    ///     supervisor restarts it with `state`, and it keeps its queued actions. `OnFailure.resume` also restarts it.
-    ///     To keep the state, use the mode `continue`.
-    ///   - mode: what happens after an action that throws.
-    /// - Throws: `SpawnError`.
-    @inlinable
-    public init(
-        _ state: State,
-        in system: ActorSystem,
-        name: String?,
-        options: SpawnOptions = SpawnOptions(),
-        onError mode: AgentErrorMode<State> = .fail
-    ) throws {
-        try self.init(state, in: system, name: name, options: options, rules: AgentRules(onError: mode))
-    }
-
-    /// Makes an agent with a validator, an error handler or other rules.
+    /// Makes an agent with a name or with rules, or one that its supervisor restarts.
     ///
     /// - Parameters:
     ///   - state: the initial state, which the validator must accept.
     ///   - system: the agent is a child of its root.
     ///   - name: unique among the root's children.
-    ///   - options: how the agent's actor is restarted and stopped.
+    ///   - options: if the restart type is not `temporary`, an action that throws in mode `fail` fails the actor. Its
+    ///     supervisor restarts it with `state`, and it keeps its queued actions. `OnFailure.resume` also restarts it.
+    ///     To keep the state, use the mode `continue`.
     ///   - rules: which states the agent accepts, and what follows an error.
     /// - Throws: `SpawnError`, or the validator's error for `state`.
     @inlinable
@@ -62,7 +42,7 @@ public struct Agent<State: Sendable>: Sendable {
         in system: ActorSystem,
         name: String? = nil,
         options: SpawnOptions = SpawnOptions(),
-        rules: AgentRules<State>
+        rules: AgentRules<State> = AgentRules()
     ) throws {
         try rules.validator?(state)
         let recipe = AgentRecipe(state, rules, restart: options.restart, AgentLoop())
@@ -79,25 +59,13 @@ public struct Agent<State: Sendable>: Sendable {
 
 extension Context {
     /// Makes an agent as a child of this actor, with the same parameters as `Agent.init`.
-    /// - Throws: `SpawnError`.
-    @inlinable
-    public func spawnAgent<State: Sendable>(
-        _ state: State,
-        name: String? = nil,
-        options: SpawnOptions = SpawnOptions(),
-        onError mode: AgentErrorMode<State> = .fail
-    ) throws -> Agent<State> {
-        try spawnAgent(state, name: name, options: options, rules: AgentRules(onError: mode))
-    }
-
-    /// Makes an agent with a validator, an error handler or other rules, as a child of this actor.
     /// - Throws: `SpawnError`, or the validator's error for `state`.
     @inlinable
     public func spawnAgent<State: Sendable>(
         _ state: State,
         name: String? = nil,
         options: SpawnOptions = SpawnOptions(),
-        rules: AgentRules<State>
+        rules: AgentRules<State> = AgentRules()
     ) throws -> Agent<State> {
         try rules.validator?(state)
         let recipe = AgentRecipe(state, rules, restart: options.restart, AgentLoop())

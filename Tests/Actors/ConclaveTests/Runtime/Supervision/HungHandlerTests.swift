@@ -457,7 +457,7 @@ import Testing
         let inAction = Hang()
         for hang in [inHandler, inAction] { hang.getReady() }
         let mode = AgentErrorMode<Int>.continue { _, _ in inHandler.hangIfReady() }
-        let agent = try Agent(0, in: system, name: "agent", options: .permanent, onError: mode)
+        let agent = try Agent(0, in: system, name: "agent", options: .permanent, rules: AgentRules(onError: mode))
         let actor = try #require(agent.ref)
         agent.sendBlocking { _ in throw Planned() }
         try #require(await inHandler.begun.first(1, within: 60).count == 1)
