@@ -1,7 +1,7 @@
 import ConclaveBytes
 
 /// How a simulation picks the next actor among those that are ready.
-public enum SchedulePolicy: Hashable, Sendable {
+package enum SchedulePolicy: Hashable, Sendable {
     /// Any ready actor, with equal probability.
     case random
     /// The actor with the highest priority. Priorities are random. At `changePoints` random steps among the first

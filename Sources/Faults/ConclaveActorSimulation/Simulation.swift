@@ -18,27 +18,27 @@ internal import Synchronization
 ///
 /// The same seed gives the same steps and the same `signature`, if actors depend on nothing but their messages. Using a
 /// `Task`, a dispatch queue, a socket or a thread fails the run when it is noticed. Real clocks and random numbers are
-/// only noticed by `twice(seed:_:_:)`.
+/// only noticed by `twice(seed:_:)`.
 ///
 /// If the process crashes, it first prints the seed to standard error. Use a simulation from one thread at a time.
 public final class Simulation: Sendable {
     /// Options that determine a run, together with the seed.
-    public struct Configuration: Hashable, Sendable {
+    package struct Configuration: Hashable, Sendable {
         /// How the next ready actor is picked; `random` by default.
-        public var schedule = SchedulePolicy.random
+        package var schedule = SchedulePolicy.random
         /// Maximum messages per actor turn, 1 by default; larger values run faster but find fewer bugs.
-        public var messagesPerBatch = 1
+        package var messagesPerBatch = 1
         /// In how many of 1,000 steps a timer may fire before ready actors run, as on a busy machine; 5 by default.
-        public var earlyAlarmsPerMille = 5
+        package var earlyAlarmsPerMille = 5
         /// How far ahead of its deadline a timer may overtake ready actors; 1 ms by default.
-        public var earlyAlarmWindow = Duration.milliseconds(1)
+        package var earlyAlarmWindow = Duration.milliseconds(1)
         /// Maximum steps without time advancing before the run fails as a livelock; 1,000,000 by default.
-        public var stepsWithoutTime = 1_000_000
+        package var stepsWithoutTime = 1_000_000
         /// How many of the last events `trace` keeps; 0 by default, which is fastest.
-        public var traceCapacity = 0
+        package var traceCapacity = 0
 
         /// The default options.
-        public init() {}
+        package init() {}
     }
 
     /// The seed of all random decisions.
@@ -61,11 +61,9 @@ public final class Simulation: Sendable {
     /// let simulation = Simulation(seed: 1)
     /// let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in Locks() }
     /// ```
-    public init(seed: UInt64, _ configuration: Configuration = Configuration()) {
-        self.seed = seed
-        world = SimulatedWorld(seed: seed, configuration, nil)
-        outside = MachineScheduler(machine: world.addMachine("outside"), world)
-    }
+    public convenience init(seed: UInt64) { self.init(seed: seed, Configuration()) }
+
+    package convenience init(seed: UInt64, _ configuration: Configuration) { self.init(seed: seed, configuration, nil) }
 
     init(seed: UInt64, _ configuration: Configuration, _ explored: ExploredRun?) {
         self.seed = seed
@@ -116,15 +114,11 @@ public final class Simulation: Sendable {
     /// - Returns: the result of the first run.
     /// - Throws: any error from `body` in the first run, or its ``fail(_:)``; `SimulationError.notRepeatable` if the
     ///   second run differs.
-    public static func twice<Value>(
-        seed: UInt64,
-        _ configuration: Configuration = Configuration(),
-        _ body: (Simulation) throws -> Value
-    ) throws -> Value {
-        let first = Simulation(seed: seed, configuration)
+    public static func twice<Value>(seed: UInt64, _ body: (Simulation) throws -> Value) throws -> Value {
+        let first = Simulation(seed: seed)
         let value = try body(first)
         if let failure = first.lateFailure { throw failure }
-        let second = Simulation(seed: seed, configuration)
+        let second = Simulation(seed: seed)
         do { _ = try body(second) } catch { throw SimulationError.notRepeatable }
         guard first.signature == second.signature, second.lateFailure == nil else {
             throw SimulationError.notRepeatable
@@ -238,7 +232,7 @@ public final class Simulation: Sendable {
     /// A hash of all steps so far: equal for the same steps, in any process.
     public var signature: UInt64 { world.currentTrace.signature }
     /// The last events, if `Configuration.traceCapacity` is above 0.
-    public var trace: SimulationTrace { world.currentTrace }
+    package var trace: SimulationTrace { world.currentTrace }
 
     /// Adds a line to the trace. It also changes the signature.
     ///

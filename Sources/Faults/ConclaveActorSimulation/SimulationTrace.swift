@@ -6,7 +6,7 @@ import ConclaveBytes
 /// means that an actor received messages, `run+` that more wait in its mailbox. `job` is a part of a task, `timer` an
 /// alarm, `note` a line from `Simulation.note`, `fault` a fault of a cluster or its repair. The other events concern a
 /// machine.
-public struct SimulationTrace: Sendable, CustomStringConvertible {
+package struct SimulationTrace: Sendable, CustomStringConvertible {
     struct Event: Sendable {
         var step: Int
         var nanoseconds: UInt64
@@ -51,7 +51,7 @@ public struct SimulationTrace: Sendable, CustomStringConvertible {
     private static let legend = "    step          ms  machine   event   actor or detail\n"
 
     /// The kept events as a table.
-    public var description: String { Self.legend + lines(events[oldest...] + events[..<oldest]) }
+    package var description: String { Self.legend + lines(events[oldest...] + events[..<oldest]) }
 
     package var withOlderNotes: String {
         guard !olderNotes.isEmpty else { return description }

@@ -4,7 +4,7 @@
 /// var shrinker = StepShrinker<Order>(budget: 200) { orders in fails(orders, seed: 7) }
 /// let few = shrinker.shrink(orders)
 /// ```
-public struct StepShrinker<Step> {
+package struct StepShrinker<Step> {
     private let fails: ([Step]) -> Bool
     private var budget: Int
 
@@ -12,13 +12,13 @@ public struct StepShrinker<Step> {
     ///   - budget: the maximum number of runs.
     ///   - fails: runs these steps in this order and returns whether the run still fails in the same way. The answer
     ///     must be the same each time.
-    public init(budget: Int, fails: @escaping ([Step]) -> Bool) {
+    package init(budget: Int, fails: @escaping ([Step]) -> Bool) {
         self.budget = budget
         self.fails = fails
     }
 
     /// Returns the smallest failing list found. With enough budget, no single step can be left out of it.
-    public mutating func shrink(_ steps: [Step]) -> [Step] {
+    package mutating func shrink(_ steps: [Step]) -> [Step] {
         var steps = steps
         var parts = 2
         while steps.count >= 2, budget > 0 {

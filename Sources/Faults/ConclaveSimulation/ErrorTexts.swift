@@ -1,7 +1,6 @@
 // swift-format-ignore-file: AllPublicDeclarationsHaveDocumentation
 
 public import ConclaveActorSimulation
-public import ConclaveLinearizability
 
 #if canImport(FoundationEssentials)
     public import FoundationEssentials
@@ -10,5 +9,4 @@ public import ConclaveLinearizability
 #endif
 
 extension ExplorationFailure: LocalizedError { public var errorDescription: String? { "\(self)" } }
-extension HistoryFileError: LocalizedError { public var errorDescription: String? { "\(self)" } }
 extension SimulationError: LocalizedError { public var errorDescription: String? { "\(self)" } }

@@ -13,14 +13,14 @@ package import ConclaveText
 ///
 /// If `returned` is null, the outcome is unknown. If only `answer` is null, the call had no effect and never will.
 /// Times have any unit. Empty lines are ignored.
-public enum HistoryFile<Model: RecordableModel> {
+package enum HistoryFile<Model: RecordableModel> {
     /// The maximum line length in bytes.
-    public static var maximumLineBytes: Int { TextLimits.history.lineBytes }
+    package static var maximumLineBytes: Int { TextLimits.history.lineBytes }
     /// The maximum number of operations in a file.
-    public static var maximumOperations: Int { 10_000_000 }
+    package static var maximumOperations: Int { 10_000_000 }
 
     /// Writes a history, with its operations in the order of their invocations.
-    public static func text(of history: History<Model>) -> String {
+    package static func text(of history: History<Model>) -> String {
         var text = "{\"conclave-history\":1,\"model\":\(Model.modelName.jsonQuoted)}\n"
         for operation in history.operations.sorted(by: { $0.invoked < $1.invoked }) {
             let (returned, answer): (String, String) =
@@ -42,7 +42,7 @@ public enum HistoryFile<Model: RecordableModel> {
     /// unless one may be a misspelling of a field that is missing.
     ///
     /// - Throws: `HistoryFileError` with an invalid line.
-    public static func history(from text: String) throws(HistoryFileError) -> History<Model> {
+    package static func history(from text: String) throws(HistoryFileError) -> History<Model> {
         do { return try parse(text) } catch { throw HistoryFileError(line: error.line, problem: error.problem) }
     }
 
@@ -94,12 +94,12 @@ extension TextLimits {
 }
 
 /// An error in a history file.
-public struct HistoryFileError: Error, Equatable, CustomStringConvertible {
+package struct HistoryFileError: Error, Equatable, CustomStringConvertible {
     /// The line, counted from 1.
-    public var line: Int
+    package var line: Int
     /// What is wrong with the line.
-    public var problem: String
+    package var problem: String
 
     /// The line and the problem.
-    public var description: String { "line \(line): \(problem)" }
+    package var description: String { "line \(line): \(problem)" }
 }

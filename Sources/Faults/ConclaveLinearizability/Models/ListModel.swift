@@ -1,15 +1,15 @@
 /// A list. Clients append values to it and read all of them, which shows the order of the appends. Values are
 /// compared by their bytes.
-public struct ListModel: RecordableModel {
+package struct ListModel: RecordableModel {
     /// List operations.
-    public enum Call: Hashable, Sendable {
+    package enum Call: Hashable, Sendable {
         /// Returns `elements`.
         case read
         /// Returns `count`.
         case append(String)
 
         /// Compares values by their bytes.
-        public static func == (left: Self, right: Self) -> Bool {
+        package static func == (left: Self, right: Self) -> Bool {
             switch (left, right) {
             case (.read, .read): true
             case (.append(let left), .append(let right)): ExactText.areEqual(left, right)
@@ -19,14 +19,14 @@ public struct ListModel: RecordableModel {
     }
 
     /// Results of list operations.
-    public enum Answer: Hashable, Sendable {
+    package enum Answer: Hashable, Sendable {
         /// All elements, the oldest first.
         case elements([String])
         /// The new number of elements.
         case count(Int)
 
         /// Compares values by their bytes.
-        public static func == (left: Self, right: Self) -> Bool {
+        package static func == (left: Self, right: Self) -> Bool {
             switch (left, right) {
             case (.elements(let left), .elements(let right)): left.elementsEqual(right, by: ExactText.areEqual)
             case (.count(let left), .count(let right)): left == right
@@ -36,26 +36,26 @@ public struct ListModel: RecordableModel {
     }
 
     /// No elements.
-    public var initialState: [String] { [] }
+    package var initialState: [String] { [] }
 
     /// A list.
-    public init() {}
+    package init() {}
 
     /// Applies a call.
-    public func apply(_ call: Call, to state: inout [String]) -> Answer {
+    package func apply(_ call: Call, to state: inout [String]) -> Answer {
         guard case .append(let element) = call else { return .elements(state) }
         state.append(element)
         return .count(state.count)
     }
 
     /// True for `read`.
-    public func isReadOnly(_ call: Call) -> Bool { call == .read }
+    package func isReadOnly(_ call: Call) -> Bool { call == .read }
 
     /// `list`
-    public static var modelName: String { "list" }
+    package static var modelName: String { "list" }
 
     /// `read`, or for example `append a`.
-    public static func text(of call: Call) -> String {
+    package static func text(of call: Call) -> String {
         switch call {
         case .read: "read"
         case .append(let element): "append \(TextToken.text(element))"
@@ -63,7 +63,7 @@ public struct ListModel: RecordableModel {
     }
 
     /// Parses the format of `text(of:)`.
-    public static func call(from text: String) -> Call? {
+    package static func call(from text: String) -> Call? {
         guard let words = TextToken.words(text, limit: 2) else { return nil }
         switch (words[0], words.count) {
         case ("read", 1): return .read
@@ -73,7 +73,7 @@ public struct ListModel: RecordableModel {
     }
 
     /// For example `count 2`, or `elements a b`.
-    public static func text(of answer: Answer) -> String {
+    package static func text(of answer: Answer) -> String {
         switch answer {
         case .count(let count): "count \(count)"
         case .elements(let elements): (["elements"] + elements.map { TextToken.text($0) }).joined(separator: " ")
@@ -81,7 +81,7 @@ public struct ListModel: RecordableModel {
     }
 
     /// Parses the format of `text(of:)`.
-    public static func answer(from text: String) -> Answer? {
+    package static func answer(from text: String) -> Answer? {
         guard let words = TextToken.words(text, limit: .max) else { return nil }
         if words.first == "elements" {
             var elements: [String] = []

@@ -1,10 +1,10 @@
 /// One key of a key-value store: it has a value or none. Values are compared by their bytes.
-public struct RegisterModel: RecordableModel {
+package struct RegisterModel: RecordableModel {
     /// Nil if the key has no value.
-    public typealias State = String?
+    package typealias State = String?
 
     /// Register operations.
-    public enum Call: Hashable, Sendable {
+    package enum Call: Hashable, Sendable {
         /// Returns `value`.
         case read
         /// Returns `done`.
@@ -15,7 +15,7 @@ public struct RegisterModel: RecordableModel {
         case compareAndSet(expected: String?, new: String)
 
         /// Compares values by their bytes.
-        public static func == (left: Self, right: Self) -> Bool {
+        package static func == (left: Self, right: Self) -> Bool {
             switch (left, right) {
             case (.read, .read), (.delete, .delete): true
             case (.write(let left), .write(let right)): ExactText.areEqual(left, right)
@@ -27,7 +27,7 @@ public struct RegisterModel: RecordableModel {
     }
 
     /// Results of register operations.
-    public enum Answer: Hashable, Sendable {
+    package enum Answer: Hashable, Sendable {
         /// The value, if the register has one.
         case value(String?)
         /// The answer to a write or a delete.
@@ -36,7 +36,7 @@ public struct RegisterModel: RecordableModel {
         case swapped(Bool)
 
         /// Compares values by their bytes.
-        public static func == (left: Self, right: Self) -> Bool {
+        package static func == (left: Self, right: Self) -> Bool {
             switch (left, right) {
             case (.value(let left), .value(let right)): ExactText.areEqual(left, right)
             case (.done, .done): true
@@ -47,13 +47,13 @@ public struct RegisterModel: RecordableModel {
     }
 
     /// The value before the first call; nil by default.
-    public let initialState: String?
+    package let initialState: String?
 
     /// Creates a register.
-    public init(initialValue: String? = nil) { initialState = initialValue }
+    package init(initialValue: String? = nil) { initialState = initialValue }
 
     /// Applies a call.
-    public func apply(_ call: Call, to state: inout String?) -> Answer {
+    package func apply(_ call: Call, to state: inout String?) -> Answer {
         switch call {
         case .read: return .value(state)
         case .write(let value): state = value
@@ -67,15 +67,15 @@ public struct RegisterModel: RecordableModel {
     }
 
     /// True for `read`.
-    public func isReadOnly(_ call: Call) -> Bool { call == .read }
+    package func isReadOnly(_ call: Call) -> Bool { call == .read }
 
     // MARK: Text
 
     /// `register`
-    public static var modelName: String { "register" }
+    package static var modelName: String { "register" }
 
     /// For example `write 5`.
-    public static func text(of call: Call) -> String {
+    package static func text(of call: Call) -> String {
         switch call {
         case .read: "read"
         case .write(let value): "write \(TextToken.text(value))"
@@ -85,7 +85,7 @@ public struct RegisterModel: RecordableModel {
     }
 
     /// Parses the format of `text(of:)`.
-    public static func call(from text: String) -> Call? {
+    package static func call(from text: String) -> Call? {
         guard let words = TextToken.words(text, limit: 3) else { return nil }
         switch (words[0], words.count) {
         case ("read", 1): return .read
@@ -101,7 +101,7 @@ public struct RegisterModel: RecordableModel {
     }
 
     /// For example `value 5`.
-    public static func text(of answer: Answer) -> String {
+    package static func text(of answer: Answer) -> String {
         switch answer {
         case .value(let value): "value \(TextToken.text(value))"
         case .done: "done"
@@ -110,7 +110,7 @@ public struct RegisterModel: RecordableModel {
     }
 
     /// Parses the format of `text(of:)`.
-    public static func answer(from text: String) -> Answer? {
+    package static func answer(from text: String) -> Answer? {
         guard let words = TextToken.words(text, limit: 2) else { return nil }
         switch (words[0], words.count) {
         case ("done", 1): return .done

@@ -45,7 +45,7 @@ extension SequentialModel {
 }
 
 /// A model whose calls and answers can be stored in a history file.
-public protocol RecordableModel: SequentialModel {
+package protocol RecordableModel: SequentialModel {
     /// The model's name in the file's first line.
     static var modelName: String { get }
 
