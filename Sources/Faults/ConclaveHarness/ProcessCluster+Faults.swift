@@ -105,7 +105,7 @@ extension ProcessCluster {
     /// - Throws: ``ProcessClusterError``, with `invalid` if real processes have no such fault.
     public func inject(_ text: String) async throws {
         let words = text.commandWords
-        guard let fault = Fault(words, .plan) else { throw ProcessClusterError(.invalid, Fault.refusal(of: words)) }
+        guard let fault = Fault(words) else { throw ProcessClusterError(.invalid, Fault.refusal(of: words)) }
         try await inject(fault)
     }
 

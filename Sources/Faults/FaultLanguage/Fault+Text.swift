@@ -4,7 +4,7 @@ import ConclaveText
 import RaftCore
 
 extension Fault: CustomStringConvertible {
-    /// The fault as a plan spells it. Scenario files keep these words, so that earlier releases can read them.
+    /// The fault as a plan spells it. Scenario files store these words.
     package var description: String {
         switch self {
         case .frames(let faults):
@@ -65,7 +65,7 @@ extension Fault: CustomStringConvertible {
         }
     }
 
-    /// The fault in words that mean the same in all dialects.
+    /// The fault for messages. As in the manual's table, `cut` is `cut-one-way` and `restart` is `start`.
     package var unambiguousText: String {
         switch self {
         case .cut(let from, let to): "cut-one-way \(from.word) \(to.word)"
@@ -76,23 +76,8 @@ extension Fault: CustomStringConvertible {
 }
 
 extension Fault {
-    /// Releases gave `cut` and `restart` two meanings. All other words have one.
-    package enum Dialect {
-        /// The dialect of plans, which torture and the harness use too.
-        case plan
-        case page
-
-        /// The name of the fault in `description`.
-        fileprivate func name(for word: String) -> String {
-            switch (word, self) {
-            case ("cut-one-way", _): "cut"
-            case ("start", _): "restart"
-            case ("cut", .page): "cut-both-ways"
-            case ("restart", .page): "kill-and-start"
-            default: word
-            }
-        }
-    }
+    /// The names of `unambiguousText` that differ from those of `description`.
+    private static let storedNames = ["cut-one-way": "cut", "start": "restart"]
 
     /// The delay of `slow 1 2`. A round trip stays shorter than the default election timeout.
     package static let usualDelay = Duration.milliseconds(100)
@@ -104,9 +89,9 @@ extension Fault {
     }
 
     /// Parses words in lowercase, such as `kill 1` or `pause leader 1.5s`.
-    package init?(_ words: [String], _ dialect: Dialect) {
+    package init?(_ words: [String]) {
         guard let first = words.first else { return nil }
-        let words = [dialect.name(for: first)] + words.dropFirst().flatMap(Self.separatingUnit)
+        let words = [Self.storedNames[first] ?? first] + words.dropFirst().flatMap(Self.separatingUnit)
         guard let fault = Fault(words: words) ?? Fault(words: Self.inMilliseconds(words)) else { return nil }
         self = fault
     }

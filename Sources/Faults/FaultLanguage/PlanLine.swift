@@ -17,7 +17,7 @@ package struct PlanLine: Equatable, Sendable {
             throw TextError(line: line, "'\(timeText.excerpt)' is not a time from 0 ms to a day, such as '1250 ms'")
         }
         let faultWords = Array(words[timeWords.endIndex...])
-        guard let fault = Fault(faultWords, .plan) else { throw TextError(line: line, Fault.refusal(of: faultWords)) }
+        guard let fault = Fault(faultWords) else { throw TextError(line: line, Fault.refusal(of: faultWords)) }
         guard .milliseconds(milliseconds) >= previous else {
             throw TextError(line: line, "\(timeText) is earlier than the fault above it; sort the faults by time")
         }

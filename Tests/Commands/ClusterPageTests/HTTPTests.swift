@@ -178,9 +178,11 @@ struct HTTPTests {
         let faults: [Fault] = [
             .kill(ids[0]), .slowBothWays(ids[1], ids[2], .milliseconds(100)), .split([ids[0], ids[2]]),
             .cutBothWays(ids[0], ids[1]), .killAndStart(ids[0]), .kill(.leader), .isolate(ids[0]), .heal,
-            .replace(ids[2]),
+            .replace(ids[2]), .cut(from: ids[0], to: ids[1]), .restart(ids[0]),
         ]
-        let body = "kill 1\nslow 2 3\nsplit 1 3\ncut 1 2\nrestart 1\nkill leader\nisolate 1\nheal\nreplace 3\n"
+        let body =
+            "kill 1\nslow 2 3\nsplit 1 3\ncut-both-ways 1 2\nkill-and-start 1\nkill leader\nisolate 1\nheal\n"
+            + "replace 3\ncut 1 2\nrestart 1\n"
         check(open, .success(.faults(FaultRequest(faults: faults.map { .fault($0) }))), post(body))
         check(Router(), .failure(.faultsAreOff), post("repair"))
         let invalid = [

@@ -15,8 +15,8 @@ private let n3 = NodeID(3)
 
 @Suite("One language for faults", .admitted(.computing))
 struct FaultLanguageTests {
-    private func fault(_ text: String, _ dialect: Fault.Dialect = .plan) throws -> Fault {
-        try #require(Fault(text.commandWords, dialect), "\(text)")
+    private func fault(_ text: String) throws -> Fault {
+        try #require(Fault(text.commandWords), "\(text)")
     }
 
     private func cutLinks(_ text: String) throws -> [String] {
@@ -26,14 +26,14 @@ struct FaultLanguageTests {
         return links.map { "\($0.from.rawValue)\($0.to.rawValue)" }.sorted()
     }
 
-    @Test("cut and restart keep their two meanings, and each meaning has its own word")
-    func dialects() throws {
-        for (word, inPlans, onPage) in [
-            ("cut 1 2", "cut-one-way 1 2", "cut-both-ways 1 2"), ("restart 1", "start 1", "kill-and-start 1"),
-        ] {
-            #expect(try fault(word, .plan) == fault(inPlans, .page) && fault(word, .page) == fault(onPage, .plan))
-            #expect(try fault(word, .plan).unambiguousText == inPlans && fault(word, .page).unambiguousText == onPage)
-            #expect(try fault(inPlans).description == word)
+    @Test("cut means cut-one-way, and restart means start")
+    func storedWords() throws {
+        let rows: [(String, String, Fault)] = [
+            ("cut 1 2", "cut-one-way 1 2", .cut(from: n1, to: n2)), ("restart 1", "start 1", .restart(n1)),
+        ]
+        for (stored, shown, meaning) in rows {
+            #expect(try fault(stored) == meaning && fault(shown) == meaning)
+            #expect(meaning.description == stored && meaning.unambiguousText == shown)
         }
     }
 
@@ -49,7 +49,7 @@ struct FaultLanguageTests {
             for match in cells[0].matches(of: /`(.+?)`/) {
                 let text = String(match.1).replacing(/\b[ABDRST]\b/, with: "5")
                 let parsed = try fault(text)
-                #expect(try parsed == fault(text, .page) && parsed == fault("\(parsed)"), "\(text)")
+                #expect(try parsed == fault("\(parsed)"), "\(text)")
                 #expect(parsed.isPossibleOnProcesses == (cells[1] == " yes "), "\(text)")
                 #expect(parsed.isPossibleInTorture == (cells[1] != " no "), "\(text)")
                 if parsed.isPossibleOnProcesses {

@@ -41,7 +41,7 @@ function* leaderDies(cluster) {
       write. Watch the log of server ${id} fall behind.`,
     next: `Restart server ${id}`,
   };
-  yield { text: `Server ${id} reads its log and rejoins…`, faults: [`restart ${id}`], until: caughtUp(cluster, [id]) };
+  yield { text: `Server ${id} reads its log and rejoins…`, faults: [`start ${id}`], until: caughtUp(cluster, [id]) };
   return `Server ${id} has rejoined. The leader found the last entry on which their logs agree, and sent all later ones.
     The cluster accepted writes without it, because a majority was still running.`;
 }

@@ -24,7 +24,7 @@ package enum PageFault: Equatable, Sendable {
         case ("write", _, let server?): self = .write(through: server, clients: 4, each: 1)
         case ("burst", _, let server?): self = .write(through: server, clients: 8, each: 250)
         default:
-            guard let fault = Fault(words, .page) else { throw .invalidFault(Fault.refusal(of: words)) }
+            guard let fault = Fault(words) else { throw .invalidFault(Fault.refusal(of: words)) }
             var mistake = fault.mistake(amongProcesses: count)
             if case .replace(let place) = fault, place != .holder { mistake = fault.mistake(amongPlaces: count) }
             if let mistake { throw .invalidFault(mistake) }
