@@ -75,4 +75,26 @@ import Testing
         gate.open()
         await world.shutdown()
     }
+
+    @Test("stop gives up after its own timeout, and the child still ends", .proves("restart-14"))
+    func ownTimeout() async throws {
+        world.scheduler.release()
+        let rooms = try world.system.spawn { DynamicSupervisor { (_: Int) in AsyncPuppet() } }
+        let child = try await rooms.start(1)
+        let gate = AsyncGate()
+        let begun = Journal<Void>()
+        child.act { _ in
+            begun.note(())
+            await gate.wait()
+        }
+        _ = await begun.first(1)
+        async let stopped = askFailure { try await rooms.stop(child, timeout: .seconds(1)) }
+        // The timers of the ask and of the child's shutdown.
+        try await waitUntil { world.system.liveTimerCount == 2 }
+        world.time.advance(by: .seconds(1))
+        #expect(await stopped == "timeout")
+        gate.open()
+        _ = try await child.terminated()
+        await world.shutdown()
+    }
 }
