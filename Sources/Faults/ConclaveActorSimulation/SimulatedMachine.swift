@@ -10,7 +10,7 @@ internal import Synchronization
 /// bank.injectFaults(for: .seconds(30))
 /// ```
 public final class SimulatedMachine: Sendable {
-    /// The name in traces.
+    /// The name in the story of a failure.
     public let name: String
     private let boot: @Sendable (SimulatedMachine) throws -> Void
     let world: SimulatedWorld

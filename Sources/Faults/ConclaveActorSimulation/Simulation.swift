@@ -90,7 +90,7 @@ public final class Simulation: Sendable {
     /// Adds a machine and starts it.
     ///
     /// - Parameters:
-    ///   - name: the name in traces.
+    ///   - name: the name in the story of a failure.
     ///   - clockPartsPerMillion: how much faster its clock runs than true time. Negative is slower.
     ///   - boot: starts the machine's actors, now and at each restart, on the caller's thread.
     /// - Throws: any error from `boot`.
@@ -234,7 +234,7 @@ public final class Simulation: Sendable {
     /// The last events, if `Configuration.traceCapacity` is above 0.
     package var trace: SimulationTrace { world.currentTrace }
 
-    /// Adds a line to the trace. It also changes the signature.
+    /// Adds a line to the story of a failure that `explore` finds. It also changes the signature.
     ///
     /// ```swift
     /// var random = simulation.makeRandom()

@@ -37,7 +37,7 @@ import Testing
         for seed in testSeeds(count: 1) { #expect(try RaftSimulation.run(seed: seed, options).answered > 0) }
     }
 
-    // In release 0.7.0, the replacement of seed 44 elected itself. That of seed 14 never joined at its new address.
+    // The replacement of seed 44 has the chance to elect itself. That of seed 14 must join at a new address.
     @Test(
         "a replacement under the same id joins, and does not lead alone",
         .proves("store-1"),
@@ -47,7 +47,7 @@ import Testing
         _ = try RaftSimulation.run(seed: seed, options(.store, seconds: seconds))
     }
 
-    // A recovery adds empty servers under the old ids. Release 0.7.0 promoted one before it had recorded it.
+    // A recovery adds empty servers under the old ids. None may be promoted before it is recorded.
     @Test("replacements in an actor cluster lose no turn, and repeat no singleton's token")
     func durableReplacement() throws {
         #expect(try RaftSimulation.run(seed: 14, options(.durable, seconds: 6)).procedureCounts["recover"] != nil)
@@ -73,7 +73,7 @@ import Testing
         #expect(counts["late-founder"] == 1 && counts["start-before-removal"] == 1)
     }
 
-    // With the rules of release 0.8.0, a remembered lookup or the old machine's own connection leads the link there.
+    // A remembered lookup or the old machine's own connection could lead the link to the removed machine.
     @Test("P43: a removed machine gets no vote when its name moves to its successor")
     func movedName() throws {
         let counts = try RaftSimulation.run(seed: 3, options(.register, seconds: 30, usesNames: true)).procedureCounts
