@@ -340,10 +340,10 @@ import Testing
         let journal: Journal<String>
 
         mutating func started(_ context: borrowing Context<Int>) { journal.note("started") }
-        mutating func started(_ context: borrowing Context<Int>) async { journal.note("async started") }
+        mutating func started(_ context: borrowing Context<Int>) async throws { journal.note("async started") }
         mutating func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
         mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) { journal.note("stopping") }
-        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) async {
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) async throws {
             journal.note("async stopping")
         }
     }
