@@ -1,7 +1,6 @@
 package import ConclaveProgram
 import ConclaveRaft
 package import ConclaveRaftLog
-import ConclaveText
 
 /// Opens a backup and checks its checksums. A backup has the format of a server's snapshot file.
 ///
@@ -12,11 +11,6 @@ package func openBackup(_ path: String, readsAll: Bool = true) throws(CommandFai
     guard !file.isStandardInput else {
         throw CommandFailure(code: .usage, message: "a backup is read more than once. Pass a file, not standard input")
     }
-    if file.isRegular, let start = try? file.start(count: TextEncoding.startBytes),
-        case .compressed(let program) = TextEncoding(start: start)
-    {
-        throw CommandFailure(code: .dataError, message: "\(path) is compressed with \(program). Unpack it first")
-    }
     do {
         let (disk, name) = try PosixDisk.containing(path, opensReadOnly: true)
         let reader = try SnapshotReader(copy: name, on: disk)
@@ -25,7 +19,7 @@ package func openBackup(_ path: String, readsAll: Bool = true) throws(CommandFai
     } catch LogError.snapshotDamaged {
         throw damagedBackup(path)
     } catch LogError.unknownVersion {
-        throw CommandFailure(code: .dataError, message: "\(path) is incompatible. Use the release that saved it")
+        throw CommandFailure(code: .dataError, message: "\(path) has an unknown format. Use the program that saved it")
     } catch {
         throw CommandFailure(code: .ioError, message: "cannot read the backup: \(error)")
     }
@@ -41,7 +35,8 @@ package func backupDamage(in error: any Error, at path: String) -> CommandFailur
 private func damagedBackup(_ path: String) -> CommandFailure {
     CommandFailure(
         code: .dataError,
-        message: "\(path) is damaged, incomplete, or not from 'conclave snapshot save'. Use another backup"
+        message: "\(path) is damaged, incomplete, or not from 'conclave snapshot save'. Use another backup, "
+            + "or unpack this one if it is compressed"
     )
 }
 

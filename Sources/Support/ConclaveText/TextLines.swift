@@ -31,7 +31,7 @@ package struct TextLimits: Sendable {
     package var excess: String { "the file is larger than the limit of \(fileBytes >> 20) MB" }
 }
 
-/// A line without its end and without a byte order mark. Bytes that are not UTF-8 stay as they are.
+/// A line in UTF-8, without its end and without a byte order mark.
 package struct TextLine: Sendable {
     /// Counted from 1.
     package let number: Int
@@ -50,12 +50,19 @@ package struct TextLine: Sendable {
 
 /// Splits a file into lines as its bytes arrive. Every text input goes through this reader.
 ///
-/// It reads UTF-8, UTF-16 and UTF-32, with or without a byte order mark. Lines end with LF, CRLF or CR.
+/// It reads UTF-8, and UTF-16 with a byte order mark. Lines end with LF, CRLF or CR.
 package struct TextLines {
+    private enum Encoding { case utf8, utf16LittleEndian, utf16BigEndian }
+
+    private static let utf8Mark: [UInt8] = [0xEF, 0xBB, 0xBF]
+    private static let notText =
+        "this is not text in UTF-8, or in UTF-16 with a byte order mark; "
+        + "save the file as UTF-8, or unpack it if it is compressed"
+
     private let limits: TextLimits
-    private let keepsReturns: Bool
+    private let hasBinaryValues: Bool
     /// Nil until enough bytes have arrived.
-    private var encoding: TextEncoding?
+    private var encoding: Encoding?
     /// Bytes that are not decoded yet.
     private var raw: [UInt8] = []
     /// Invariant: the next line begins at `start`, and does not end before `searched`.
@@ -69,10 +76,10 @@ package struct TextLines {
     /// Why the input cannot be read beyond `decoded`.
     private var problem: String?
 
-    /// With `keepsReturns`, only LF ends a line, so that lines may hold binary values.
-    package init(_ limits: TextLimits, keepsReturns: Bool = false) {
+    /// With `hasBinaryValues`, only LF ends a line, and only the first word of a line must be text.
+    package init(_ limits: TextLimits, hasBinaryValues: Bool = false) {
         self.limits = limits
-        self.keepsReturns = keepsReturns
+        self.hasBinaryValues = hasBinaryValues
     }
 
     /// All lines of a file that is in memory.
@@ -91,9 +98,8 @@ package struct TextLines {
         if byteCount > limits.fileBytes { problem = problem ?? limits.excess }
         guard problem == nil else { return }
         raw += bytes
-        // A person who types a short line does not wait for more bytes to arrive.
-        let isTyped = keepsReturns && raw.last == UInt8(ascii: "\n")
-        if encoding != nil || raw.count >= TextEncoding.startBytes || isTyped { decode() }
+        // One byte may be half of a mark. An empty line is none, and a person who has typed it must not wait.
+        if encoding != nil || raw.count >= 2 || raw == [UInt8(ascii: "\n")] { decode() }
     }
 
     /// Marks the end of the file. Then call `next` until it returns nil.
@@ -111,7 +117,7 @@ package struct TextLines {
                 start += 1
             }
         }
-        let other = keepsReturns ? UInt8(ascii: "\n") : UInt8(ascii: "\r")
+        let other = hasBinaryValues ? UInt8(ascii: "\n") : UInt8(ascii: "\r")
         let found = decoded[searched...].firstIndex { $0 == UInt8(ascii: "\n") || $0 == other }
         let end = found ?? decoded.count
         searched = end
@@ -125,7 +131,10 @@ package struct TextLines {
         guard lineCount < limits.lines else { throw error("the file has more than \(limits.lines) lines") }
         var bytes = decoded[start..<end]
         // Files that were joined have a mark in the middle.
-        while bytes.first == 0xEF, bytes.starts(with: TextEncoding.mark) { bytes.removeFirst(3) }
+        while bytes.first == 0xEF, bytes.starts(with: Self.utf8Mark) { bytes.removeFirst(3) }
+        let text = hasBinaryValues ? bytes.drop(while: \.isSpace).prefix { !$0.isSpace } : bytes
+        // Zero bytes are valid UTF-8, so UTF-32, and UTF-16 without a mark, would pass for it.
+        guard !text.contains(0), String(validating: text, as: UTF8.self) != nil else { throw error(Self.notText) }
         isAfterReturn = found != nil && decoded[end] == UInt8(ascii: "\r")
         start = min(end + 1, decoded.count)
         searched = start
@@ -139,46 +148,23 @@ package struct TextLines {
         decoded.removeFirst(start)
         searched -= start
         start = 0
-        let known = encoding ?? TextEncoding(start: raw)
-        encoding = known
-        switch known {
-        case .bytes:
-            decoded += raw
-            raw.removeAll(keepingCapacity: true)
-        case .wide(let unitBytes, let isBigEndian): decode(unitBytes, isBigEndian)
-        case .compressed(let program): problem = "the file is compressed with \(program); unpack it first"
+        if encoding == nil {
+            encoding = [[0xFF, 0xFE]: .utf16LittleEndian, [0xFE, 0xFF]: .utf16BigEndian][raw.prefix(2)] ?? .utf8
         }
+        guard encoding == .utf8 else { return decodeUTF16() }
+        decoded += raw
+        raw.removeAll(keepingCapacity: true)
     }
 
-    private mutating func decode(_ unitBytes: Int, _ isBigEndian: Bool) {
-        var place = 0
-        var isValid = true
-        while isValid, var value = unit(at: place, unitBytes, isBigEndian) {
-            var length = unitBytes
-            if unitBytes == 2, (0xD800..<0xDC00).contains(value) {
-                guard let low = unit(at: place + 2, 2, isBigEndian) else { break }
-                if (0xDC00..<0xE000).contains(low) { value = 0x10000 + (value - 0xD800) << 10 + (low - 0xDC00) }
-                length = 4
-            }
-            if let scalar = Unicode.Scalar(value) {
-                UTF8.encode(scalar) { decoded.append($0) }
-            } else {
-                isValid = false
-            }
-            place += length
+    private mutating func decodeUTF16() {
+        var units = stride(from: 0, to: raw.count - 1, by: 2).map { UInt16(raw[$0]) << 8 | UInt16(raw[$0 + 1]) }
+        if encoding == .utf16LittleEndian { units = units.map(\.byteSwapped) }
+        // The second half of this character has not arrived.
+        if units.last.map(UTF16.isLeadSurrogate) == true { units.removeLast() }
+        raw.removeFirst(2 * units.count)
+        let hasError = transcode(units.makeIterator(), from: UTF16.self, to: UTF8.self, stoppingOnError: true) {
+            decoded.append($0)
         }
-        raw.removeFirst(place)
-        if !isValid || (isComplete && !raw.isEmpty) {
-            problem = "the file begins as UTF-\(8 * unitBytes), but this line is not; save it as UTF-8"
-        }
-    }
-
-    private func unit(at place: Int, _ unitBytes: Int, _ isBigEndian: Bool) -> UInt32? {
-        guard place + unitBytes <= raw.count else { return nil }
-        var value: UInt32 = 0
-        for step in 0..<unitBytes {
-            value = value << 8 | UInt32(raw[place + (isBigEndian ? step : unitBytes - 1 - step)])
-        }
-        return value
+        if hasError || (isComplete && !raw.isEmpty) { problem = Self.notText }
     }
 }

@@ -122,7 +122,7 @@ struct ClientTests {
     }
 
     private func run(script: String, _ options: ClientOptions) throws -> (code: ExitCode, last: RESPReply?) {
-        var lines = TextLines(TextLimits(lineBytes: 100), keepsReturns: true)
+        var lines = TextLines(TextLimits(lineBytes: 100), hasBinaryValues: true)
         lines.append(Array(script.replacing(";", with: "\n").utf8)[...])
         lines.finish()
         var last: RESPReply?

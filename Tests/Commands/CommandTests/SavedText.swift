@@ -13,13 +13,17 @@ enum SavedText {
             "joined": text.replacing("\n", with: "\n\u{FEFF}"),
         ]
         var forms = texts.map { (name: $0.key, bytes: Array($0.value.utf8)) }
-        let encodings: [String.Encoding] = [.utf16LittleEndian, .utf16BigEndian, .utf32LittleEndian, .utf32BigEndian]
-        for encoding in encodings {
-            for mark in ["", "\u{FEFF}"] {
-                forms.append(("\(encoding) \(mark.utf8.count)", Array((mark + windows).data(using: encoding)!)))
-            }
+        for encoding in [String.Encoding.utf16LittleEndian, .utf16BigEndian] {
+            forms.append(("\(encoding)", Array(("\u{FEFF}" + windows).data(using: encoding)!)))
         }
         return forms
+    }
+
+    /// A text with a letter such as é, in the encodings that no command reads.
+    static func refusedForms(of text: String) -> [[UInt8]] {
+        let wide: [String.Encoding] = [.utf32LittleEndian, .utf32BigEndian]
+        let unmarked = (wide + [.utf16LittleEndian, .utf16BigEndian, .isoLatin1]).map { text.data(using: $0) }
+        return (unmarked + wide.map { ("\u{FEFF}" + text).data(using: $0) }).map { Array($0!) }
     }
 
     /// Calls `body` with the path of a temporary file.

@@ -6,6 +6,8 @@ import Testing
 
 @Suite("The reader of text files", .admitted(.realTime))
 struct TextLinesTests {
+    private static let notText = "this is not text in UTF-8, or in UTF-16 with a byte order mark"
+
     /// Each line with its number, and then the error if there is one.
     private func read(_ bytes: [UInt8], chunk: Int, _ limits: TextLimits = .faults) -> [String] {
         var reader = TextLines(limits)
@@ -40,13 +42,55 @@ struct TextLinesTests {
         }
     }
 
+    @Test("all other encodings get the same message, and yield no line")
+    func otherEncodings() {
+        for bytes in SavedText.refusedForms(of: "café\nthé\n") {
+            let found = read(bytes, chunk: 3)
+            #expect(found.count == 1 && found[0].hasPrefix("line 1: " + Self.notText), "\(bytes)")
+        }
+    }
+
+    @Test("random UTF-16 is read exactly, or refused if it has half a character")
+    func randomUnits() {
+        var random = TestRandom.seeded()
+        let alphabet: [UInt16] = [0x61, 0xE9, 0x0A0D, 0xD83D, 0xDE00, 0xFFFD]
+        for _ in 0..<500 {
+            let units = (0...random.below(5)).map { _ in alphabet[random.below(alphabet.count)] }
+            let bytes = ([0xFEFF] + units).flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
+            let found = read(bytes, chunk: 1 + random.below(5))
+            if let text = String(validating: units, as: UTF16.self) {
+                #expect(found == ["1 " + text])
+            } else {
+                #expect(found.count == 1 && found[0].contains(Self.notText))
+            }
+        }
+    }
+
+    @Test("a client's script may have any bytes in its values, but no other encoding")
+    func binaryValues() throws {
+        func first(_ bytes: [UInt8]) throws -> [UInt8]? {
+            var reader = TextLines(.faults, hasBinaryValues: true)
+            reader.append(bytes[...])
+            return try reader.next().map { Array($0.bytes) }
+        }
+        let command = Array(" SET k ".utf8) + [0xFF, 0, 13, 0xE9]
+        #expect(try first(command + [10]) == command && first([10]) == [])
+        for bytes in SavedText.refusedForms(of: "SET k é\n") where bytes.contains(0) {
+            #expect(throws: TextError.self) { try first(bytes) }
+        }
+    }
+
     @Test("a file that is compressed, cut or too large is refused with the cause")
     func refusals() {
         let small = TextLimits(lineBytes: 4, lines: 3, fileBytes: 12)
         let cases: [([UInt8], String)] = [
-            ([0x1F, 0x8B, 8, 0], "line 1: the file is compressed with gzip"),
-            ([0x28, 0xB5, 0x2F, 0xFD], "line 1: the file is compressed with zstd"),
-            ([0xFF, 0xFE, 0x61, 0, 10, 0, 0x61], "line 2: the file begins as UTF-16"),
+            ([0x1F, 0x8B, 8, 0], "line 1: " + Self.notText),
+            ([0x28, 0xB5, 0x2F, 0xFD], "line 1: " + Self.notText),
+            ([0xFF, 0xFE, 0x61, 0, 10, 0, 0x61], "line 2: " + Self.notText),
+            ([0xFF, 0xFE, 10, 0, 0x3D, 0xD8], "line 2: " + Self.notText),
+            ([0xFF, 0xFE, 10, 0, 0x3D, 0xD8, 0x61, 0], "line 2: " + Self.notText),
+            ([0xFE, 0xFF, 0, 10, 0xDE, 0, 0, 10], "line 2: " + Self.notText),
+            ([0x61, 10, 0xE9, 10], "line 2: " + Self.notText),
             (Array("a\nbcdef".utf8), "line 2: the file has a line of more than 4 bytes"),
             (Array("\n\n\n\n".utf8), "line 4: the file has more than 3 lines"),
             (Array("abcd\nabcd\nabcd".utf8), "line 3: the file is larger"),

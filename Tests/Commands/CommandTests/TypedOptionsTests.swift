@@ -55,24 +55,39 @@ struct TypedOptionsTests {
     )
     func refused(line: String) { #expect(throws: UsageError.self) { try ParsedArguments(words(line)) } }
 
-    @Test("a secret keeps its bytes, and a warning names what its author cannot see")
+    @Test("a secret keeps its bytes, and causes a warning if its author may not see them all")
     func secrets() throws {
-        let cases: [([UInt8], String?)] = [
-            (Array("Sesame".utf8), nil), (Array("open sésame".utf8), nil), ([0x20, 0x01, 0xFF, 0x9C, 0x20], nil),
-            (Array("\u{FEFF}sesame".utf8), "byte order mark"), (Array("sesame ".utf8), "ends with a space"),
-            (Array("\tsesame".utf8), "begins with a space"), (Array("sesame\u{A0}".utf8), "ends with a space"),
-            (Array("\nsesame".utf8), "more than one line"), (Array("\"sesame\"".utf8), "quotes"),
-            ([0xFF, 0xFE, 0x61, 0], "UTF-16"), ([0, 0x61, 0, 0x62], "UTF-16"), (Array("caf".utf8) + [0xE9], "UTF-8"),
-        ]
-        for (bytes, cause) in cases {
+        let plain = ["Sesame", "open sésame", "open\tsesame", "it's", "\""].map { Array($0.utf8) }
+        let flawed =
+            ["\u{FEFF}sesame", "sesame ", "\tsesame", "sesame\u{A0}", "\nsesame", "a\r\nb", "\"sesame\"", "a\u{200B}b"]
+            .map { Array($0.utf8) } + [
+                [0xFF, 0xFE, 0x61, 0], [0, 0x61, 0, 0x62], [0x63, 0xE9], [0x20, 1, 0xFF, 0x20],
+            ]
+        for bytes in plain + flawed {
             try SavedText.withFile(bytes + Array("\r\n\n".utf8)) { path in
                 guard case .cluster(let options) = try parse("cluster --password-file \(path)") else { return }
                 #expect(options.access.password == Secret(bytes))
                 let warning = try parse("status --password-file \(path)").warning
                 #expect(try parse("client --password-file \(path)").warning == warning)
-                guard let cause else { return #expect(warning == nil) }
-                #expect(warning?.contains(cause) == true)
+                guard flawed.contains(bytes) else { return #expect(warning == nil) }
+                #expect(warning?.contains("All its bytes are part of the secret") == true)
                 #expect(options.access.warnings.first == warning)
+            }
+        }
+    }
+
+    @Test("any bytes are a secret, without the line ends after them")
+    func randomSecrets() throws {
+        var random = TestRandom.seeded()
+        for _ in 0..<100 {
+            let bytes = random.bytes(random.below(8)) + [0x61]
+            try SavedText.withFile(bytes + [10]) { path in
+                let file = try SecretFile(
+                    "--password-file",
+                    in: ScannedArguments(["--password-file", path], subcommand: .status)
+                )
+                #expect(file?.secret == Secret(bytes))
+                if !bytes.allSatisfy({ $0 >= 0x20 || $0 == 9 }) { #expect(file?.warning != nil) }
             }
         }
     }
@@ -84,11 +99,11 @@ struct TypedOptionsTests {
         }
     }
 
-    @Test("a compressed backup is named as such")
+    @Test("a compressed backup is refused with the advice to unpack it")
     func compressedBackup() throws {
         try SavedText.withFile([0x1F, 0x8B, 8, 0]) { path in
             let failure = #expect(throws: CommandFailure.self) { _ = try openBackup(path) }
-            #expect(failure?.message.contains("compressed with gzip") == true)
+            #expect(failure?.message.contains("unpack this one") == true)
         }
     }
 

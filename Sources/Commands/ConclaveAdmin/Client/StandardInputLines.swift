@@ -5,7 +5,7 @@ import ConclaveText
 /// The lines of standard input as bytes, because values need not be text.
 struct StandardInputLines {
     /// The largest request, with each byte as an escape of four.
-    private var lines = TextLines(TextLimits(lineBytes: 256 << 20), keepsReturns: true)
+    private var lines = TextLines(TextLimits(lineBytes: 256 << 20), hasBinaryValues: true)
     private var chunk = [UInt8](repeating: 0, count: 64 << 10)
     private var isAtEnd = false
 
