@@ -55,6 +55,23 @@ struct RepairFormatTests {
         }
     }
 
+    @Test("dates are Gregorian from the year 0 to 9999, also before 1582")
+    func earlyDates() {
+        let cases: [String: Double] = [
+            "0000-01-01T00:00:00.000Z": -62_167_219_200, "0000-02-29T00:00:00.000Z": -62_162_121_600,
+            "0000-12-30T00:00:00.000Z": Date.distantPast.timeIntervalSince1970,
+            "1582-10-14T23:59:59.500Z": -12_219_292_800.5, "9999-12-31T23:59:59.000Z": 253_402_300_799,
+        ]
+        for (text, seconds) in cases {
+            let date = Date(timeIntervalSince1970: seconds)
+            #expect(date.exactText == text && Date(exactText: text) == date)
+        }
+        #expect(Date(exactText: "1500-02-29T00:00:00Z") == nil)
+        for seconds in [-62_167_219_201, 253_402_300_800, Double.nan] {
+            #expect(Date(timeIntervalSince1970: seconds).exactText == nil)
+        }
+    }
+
     @Test("a search reads each date that a repair reads, and shorter forms")
     func searchDates() throws {
         for text in ["1970-01-01T01:00:00+0100", "1970-01-01 00:00:00z", try #require(Date.distantPast.exactText)] {

@@ -14,9 +14,9 @@ extension Date {
         for (digits, scale) in [(3, 1000), (6, 1_000_000), (9, 1_000_000_000)] {
             let fraction = Int(((time - whole) * Double(scale)).rounded())
             let seconds = Int(whole) + Self.referenceSeconds + fraction / scale
-            guard let start = Self.text(ofSeconds: seconds) else { return nil }
-            let text = start + "." + Self.padded(fraction % scale, to: digits) + "Z"
-            if Date(exactText: text) == self { return text }
+            guard Self.yearsWithText.contains(seconds) else { return nil }
+            guard Date(seconds: seconds, fraction: fraction % scale, digits: digits) == self else { continue }
+            return Self.text(ofSeconds: seconds) + "." + Self.padded(fraction % scale, to: digits) + "Z"
         }
         return nil
     }
@@ -31,6 +31,7 @@ extension Date {
         self.init(isShort ? bytes + "0000-00-00T00:00:00".utf8.dropFirst(bytes.count) : bytes, isExact: false)
     }
 
+    /// Foundation's parser takes February 30, and ignores text after the date.
     private init?(_ bytes: [UInt8], isExact: Bool) {
         var rest = bytes[...]
         func skip(_ characters: String) -> Bool {
@@ -43,14 +44,13 @@ extension Date {
             return found.count == digits && range.contains(value) ? value : nil
         }
         guard let year = number(4, 0...9999), skip("-"), let month = number(2, 1...12), skip("-"),
-            let day = number(2, 1...31), day <= Self.days(year, month + 1) - Self.days(year, month), skip("Tt "),
+            let day = number(2, 1...31), let midnight = Self.seconds(year: year, month: month, day: day), skip("Tt "),
             let hour = number(2, 0...23), skip(":"), let minute = number(2, 0...59), skip(":"),
             let second = number(2, 0...59)
         else { return nil }
-        var seconds = (Self.days(year, month) + day - 1) * 86_400 + hour * 3600 + minute * 60 + second
+        var seconds = midnight + hour * 3600 + minute * 60 + second
         let digits = skip(".") ? rest.prefix(9).prefix { $0 &- UInt8(ascii: "0") < 10 }.count : 0
-        let fraction =
-            Double(number(digits, 0...999_999_999) ?? 0) / (0..<digits).reduce(1.0) { scale, _ in scale * 10 }
+        let fraction = number(digits, 0...999_999_999) ?? 0
         if !isExact, digits == 9 { rest = rest.drop { $0 &- UInt8(ascii: "0") < 10 } }
         if isExact || !rest.isEmpty, !skip("Zz") {
             let sign = rest.first == UInt8(ascii: "-") ? -1 : 1
@@ -60,6 +60,13 @@ extension Date {
             seconds -= sign * (hours * 3600 + minutes * 60)
         }
         guard rest.isEmpty else { return nil }
+        self.init(seconds: seconds, fraction: fraction, digits: digits)
+    }
+
+    /// - Parameter seconds: since 1970.
+    /// - Parameter fraction: the decimals, of which there are `digits`.
+    private init(seconds: Int, fraction: Int, digits: Int) {
+        let fraction = Double(fraction) / (0..<digits).reduce(1.0) { scale, _ in scale * 10 }
         // The two origins round differently. Programs count milliseconds from 1970, and `Turn.now` counts from 2001.
         self =
             digits <= 3
@@ -68,25 +75,31 @@ extension Date {
     }
 
     private static let referenceSeconds = 978_307_200
+    /// The years 0 to 9999, in seconds since 1970.
+    private static let yearsWithText = -62_167_219_200..<253_402_300_800
 
-    /// The days from 1970 to the first of a month, in the Gregorian calendar. Month 13 is the next January.
-    private static func days(_ year: Int, _ month: Int) -> Int {
-        // Years begin in March here, and 400 more keep the divisions positive.
-        let years = year + 400 - (month <= 2 ? 1 : 0)
-        let months = month <= 2 ? month + 9 : month - 3
-        return years * 365 + years / 4 - years / 100 + years / 400 + (153 * months + 2) / 5 - 865_565
+    /// Foundation's calendar is Julian before 1582, but that of RFC 3339 is always Gregorian. It repeats every 400
+    /// years, so Foundation gets each date this much later.
+    private static let shift = (years: 2000, seconds: 63_113_904_000)
+    private static let calendar = {
+        var calendar = Calendar(identifier: .gregorian)
+        calendar.timeZone = .gmt
+        return calendar
+    }()
+
+    /// The start of a day, since 1970. Nil if the month has no such day.
+    private static func seconds(year: Int, month: Int, day: Int) -> Int? {
+        guard let date = calendar.date(from: DateComponents(year: year + shift.years, month: month, day: day)),
+            day <= 28 || calendar.component(.day, from: date) == day
+        else { return nil }
+        return Int(date.timeIntervalSince1970) - shift.seconds
     }
 
-    /// Nil outside the years 0 to 9999.
-    private static func text(ofSeconds seconds: Int) -> String? {
-        let time = (seconds % 86_400 + 86_400) % 86_400
-        let day = (seconds - time) / 86_400
-        guard (days(0, 1)..<days(10_000, 1)).contains(day) else { return nil }
-        var year = 1972 + day * 400 / 146_097
-        while days(year, 1) > day { year -= 1 }
-        let month = (1...12).last { days(year, $0) <= day } ?? 1
-        let date = [padded(year, to: 4), padded(month), padded(day - days(year, month) + 1)]
-        let clock = [padded(time / 3600), padded(time / 60 % 60), padded(time % 60)]
+    private static func text(ofSeconds seconds: Int) -> String {
+        let shifted = Date(timeIntervalSince1970: Double(seconds + shift.seconds))
+        let parts = calendar.dateComponents([.year, .month, .day, .hour, .minute, .second], from: shifted)
+        let date = [padded(parts.year! - shift.years, to: 4), padded(parts.month!), padded(parts.day!)]
+        let clock = [padded(parts.hour!), padded(parts.minute!), padded(parts.second!)]
         return date.joined(separator: "-") + "T" + clock.joined(separator: ":")
     }
 
