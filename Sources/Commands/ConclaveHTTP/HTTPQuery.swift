@@ -1,3 +1,9 @@
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
 /// The parameters of a request, in the form that browsers write: `kind=order&key=a%20b`.
 package struct HTTPQuery: Equatable {
     private var values: [String: String] = [:]
@@ -39,31 +45,22 @@ package struct HTTPQuery: Equatable {
 
     /// A query with these parameters. Those without a value are left out.
     package static func text(_ parameters: KeyValuePairs<String, String?>) -> String {
-        parameters.compactMap { name, value in value.map { name + "=" + encode($0) } }.joined(separator: "&")
+        var url = URLComponents()
+        url.queryItems = parameters.compactMap { name, value in value.map { URLQueryItem(name: name, value: $0) } }
+        // A URL may have both, but a form reads `+` as a space, and some proxies split a query at `;`.
+        return (url.percentEncodedQuery ?? "").replacing("+", with: "%2B").replacing(";", with: "%3B")
     }
 
-    private static func encode(_ text: String) -> String {
-        text.utf8.map { byte in
-            let character = Character(Unicode.Scalar(byte))
-            if character.isASCII, character.isLetter || character.isNumber { return String(character) }
-            return (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
-        }.joined()
-    }
-
+    /// `removingPercentEncoding` would link all of Foundation, with ICU, into each program that has an inspector.
     private static func decode(_ encoded: ArraySlice<UInt8>) throws(HTTPRefusal) -> String {
-        let refusal = HTTPRefusal.badRequest("The query is not percent-encoded UTF-8.")
-        var rest = encoded
-        var bytes = [UInt8]()
-        func digit() -> Int? { rest.popFirst().flatMap { Character(Unicode.Scalar($0)).hexDigitValue } }
-        while let byte = rest.popFirst() {
-            guard byte == UInt8(ascii: "%") else {
-                bytes.append(byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
-                continue
-            }
-            guard let high = digit(), let low = digit() else { throw refusal }
-            bytes.append(UInt8(high << 4 | low))
-        }
-        guard let text = String(validating: bytes, as: UTF8.self) else { throw refusal }
-        return text
+        // Foundation drops a byte order mark at the start, so another character goes first.
+        let bytes = "_".utf8 + encoded.map { $0 == UInt8(ascii: "+") ? UInt8(ascii: " ") : $0 }
+        // Clients send characters such as `>` as they are, which no URL may have. This escapes all of them but `%`.
+        var url = URLComponents()
+        url.fragment = String(validating: bytes, as: UTF8.self)
+        guard let escaped = url.percentEncodedFragment?.replacing("%25", with: "%"),
+            let text = URLComponents(string: "#" + escaped, encodingInvalidCharacters: false)?.fragment, !text.isEmpty
+        else { throw .badRequest("The query is not percent-encoded UTF-8.") }
+        return String(text.unicodeScalars.dropFirst())
     }
 }

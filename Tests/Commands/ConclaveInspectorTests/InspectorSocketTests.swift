@@ -242,6 +242,27 @@ struct InspectorSocketTests {
         }
     }
 
+    @Test("a query keeps a leading byte order mark, and takes what clients do not escape")
+    func unescapedQueries() throws {
+        let cases = ["%EF%BB%BFa": "\u{FEFF}a", "n>1+é#[]?=": "n>1 é#[]?=", "%2520": "%20", "%00": "\0", "": ""]
+        for (sent, meant) in cases { #expect(try HTTPQuery(Array("a=\(sent)".utf8), allowed: ["a"])["a"] == meant) }
+        #expect(HTTPQuery.text(["a": "+;&= #"]) == "a=%2B%3B%26%3D%20%23")
+    }
+
+    @Test("a query of random pieces is read exactly, or refused if one is invalid")
+    func randomQueries() {
+        var random = TestRandom.seeded()
+        let valid = ["a": "a", "%25": "%", "+": " ", "%2b": "+", "%C3%A9": "é", "\u{301}": "\u{301}", "|": "|"]
+        let pieces = valid.keys.sorted() + ["%zz", "%-", "%FF", "%ED%A0%80", "%C0%80"]
+        for _ in 0..<1000 {
+            let sent = (0..<random.below(5)).map { _ in pieces[random.below(pieces.count)] }
+            let meant = sent.compactMap { valid[$0] }
+            let read = (try? HTTPQuery(Array("a=\(sent.joined())".utf8), allowed: ["a"]))?["a"]
+            #expect(read == (meant.count == sent.count ? meant.joined() : nil), "\(sent)")
+        }
+        #expect(throws: HTTPRefusal.self) { try HTTPQuery([0x61, 0x3D, 0xE9], allowed: ["a"]) }
+    }
+
     @Test("damaged requests cause no failure and no dead letter")
     func garbage() async throws {
         var random = TestRandom.seeded()
