@@ -26,7 +26,7 @@ struct InspectTests {
     func targets() throws {
         let cases = [
             ([], "status?"), (["keys", "a", "b&c", "--limit", "5"], "keys?kind=a&prefix=b%26c&limit=5"),
-            (["show", "--", "a", "-\r\n"], "key?kind=a&key=%2D%0D%0A"), (["retry", "17"], "retry?id=17"),
+            (["show", "--", "a", "-\r\n"], "key?kind=a&key=-%0D%0A"), (["retry", "17"], "retry?id=17"),
             (["retry", "a", "b"], "retry-job?kind=a&key=b"), (["set-aside", "--after=9"], "set-aside?after=9"),
             (["show", "--job", "a", "b"], "key?job=a&key=b"),
         ]
@@ -43,7 +43,7 @@ struct InspectTests {
     func searches() throws {
         let cases = [
             ("keys order --where step=charging --idle 1h", "keys?kind=order&idle=1h&order=any&where=step%3Dcharging"),
-            ("count a b --by c --where=d>1 --where e!=f", "count?kind=a&prefix=b&by=c&where=d%3E1&where=e%21%3Df"),
+            ("count a b --by c --where=d>1 --where e!=f", "count?kind=a&prefix=b&by=c&where=d%3E1&where=e!%3Df"),
             ("keys --job a --all", "keys?job=a&order=any"),
         ]
         for (line, target) in cases {
@@ -52,7 +52,6 @@ struct InspectTests {
                     + target
             )
         }
-        // An inspector of release 0.4.0 takes each `where` as one condition.
         let joined = try options(["count", "a", "--where", #"b=1 and c="d e" f>2"#]).search
         let split = "/api/count?kind=a&where=b%3D1&where=c%3D%22d%20e%22&where=f%3E2"
         #expect(joined?.target(after: nil, limit: nil) == split)
