@@ -249,7 +249,7 @@ func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(Comma
             "\(text("role") == "leader")", "\(text("standing") == "learner")",
             text("term"), text("commit_index"), text("applied_index"),
         ]
-        return cells + (showsEncryption ? encryptionCells(of: info) : []) + lastEntryCells(of: info)
+        return cells + (showsEncryption ? encryptionCells(of: info) : []) + [text("last_term"), text("last_index")]
             + (showsCatchUp ? [catchUpCell(of: info)] : [])
             + [joined(errors(in: info), strangers[answer.endpoint])]
     }
@@ -257,18 +257,13 @@ func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(Comma
     return rows.allSatisfy { $0.last == "" } ? .success : .errorReply
 }
 
-/// A server's setting, and the servers with which it encrypts. Servers of release 0.2.0 report neither.
+/// A server's setting, and the servers with which it encrypts.
 private func encryptionCells(of info: RESPReply) -> [String] {
     let peers = (info.field("encrypted_to")?.elements ?? []).compactMap(\.plainText)
     return [info.field("encryption")?.plainText ?? "off", peers.isEmpty ? "none" : peers.joined(separator: ",")]
 }
 
-/// Releases up to 0.7.0 do not report the term.
-private func lastEntryCells(of info: RESPReply) -> [String] {
-    ["last_term", "last_index"].map { info.field($0)?.plainText ?? "" }
-}
-
-/// Empty for a server that is up to date. Releases up to 0.3.0 do not report this.
+/// Empty for a server that is up to date.
 private func catchUpCell(of info: RESPReply) -> String { info.field("catching_up")?.plainText ?? "" }
 
 private func errors(in info: RESPReply) -> String {
@@ -305,13 +300,7 @@ private func showMembers(_ options: AdminOptions, _ write: (String) -> Void) thr
 
 /// A server is healthy if it answers, its own check finds no problem, and it is in the same cluster as the others.
 private func showHealth(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
-    var answers = try askAll(options, ["RAFT.HEALTH"])
-    // Servers of release 0.1.0 report only the problems that they know of.
-    let old = answers.indices.filter { answers[$0].fault?.hasPrefix("ERR unknown command") == true }
-    if !old.isEmpty {
-        let infos = try askAll(options, ["RAFT.INFO"])
-        for place in old { answers[place] = infos.first { $0.endpoint == answers[place].endpoint } ?? answers[place] }
-    }
+    let answers = try askAll(options, ["RAFT.HEALTH"])
     let strangers = ClusterView.errors(among: answers, options, timeoutSeconds: questionSeconds)
     let replies = answers.compactMap(\.reply)
     let rows = answers.map { answer in

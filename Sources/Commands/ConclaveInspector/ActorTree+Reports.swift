@@ -20,8 +20,6 @@ extension ActorTree {
         /// The ids of actors whose children are shown or hidden in spite of `depth`.
         var toggled: Set<String> = []
         var showsLibrary = false
-        /// Whether a collapsed branch has a row without children. Release 0.3.0 has these rows.
-        var listsCollapsed = false
         var search = ""
         /// Not nil for a flat list of all actors below the first one.
         var order: ActorOrder?
@@ -46,7 +44,7 @@ extension ActorTree {
             }
         }
         var totals = totals(0)
-        totals.failing? += absent.count
+        totals.failing += absent.count
         return TreeReport(
             totals: totals,
             isTruncated: isTruncated,
@@ -61,7 +59,7 @@ extension ActorTree {
     }
 
     func isShown(_ index: Int, _ selection: Selection) -> Bool {
-        rows[index].state != nil && (selection.showsLibrary || selection.listsCollapsed || !isCollapsed(index))
+        rows[index].state != nil && (selection.showsLibrary || !isCollapsed(index))
     }
 
     /// The problems take turns, so that many actors with one problem do not hide an actor with another.
@@ -92,7 +90,6 @@ extension ActorTree {
 
     private func branch(_ index: Int, level: Int, _ selection: Selection, available: inout Int) -> ActorReport {
         var report = row(index, selection)
-        if isCollapsed(index), !selection.showsLibrary { return report }
         guard level < Self.maximumDepth, (level < selection.depth) != selection.toggled.contains(report.id) else {
             return report
         }
@@ -110,7 +107,6 @@ extension ActorTree {
         let line = line(to: index)
         let path = line.prefix(Self.textLimitScalars).map { Self.shortened(label($0)) }.joined(separator: "/")
         let state = row.state ?? .ending
-        let omitsCollapsed = !selection.showsLibrary && !selection.listsCollapsed
         var report = ActorReport(
             id: index == 0 ? "0" : line.map { "\(rows[$0].number)" }.joined(separator: "."),
             name: Self.shortened(label(index)),
@@ -125,7 +121,7 @@ extension ActorTree {
             restarts: Int(row.restarts),
             messagesPerSecond: rate(index),
             totals: totals(index),
-            childCount: branches[index].map { $0.liveCount - (omitsCollapsed ? $0.collapsedCount : 0) } ?? 0
+            childCount: branches[index].map { $0.liveCount - (selection.showsLibrary ? 0 : $0.collapsedCount) } ?? 0
         )
         report.isLibrary = row.origin == .library
         report.isFull = row.isFull
@@ -182,7 +178,6 @@ extension ActorTree.Selection {
         guard order != nil || query["sort"] == nil else {
             throw .badRequest("For 'sort', send one of: \(ActorOrder.names).")
         }
-        listsCollapsed = query["library"] == nil && order == nil
         guard let id = query["under"], id != "0" else { return }
         for part in id.split(separator: ".", omittingEmptySubsequences: false) {
             guard let number = UInt64(part) else { throw .badRequest("An actor's id has numbers and dots, as in 3.1.") }

@@ -232,8 +232,8 @@ extension ActorReport.Totals {
     fileprivate mutating func add(_ other: Self) {
         actors += other.actors
         stuck += other.stuck
-        failing? += other.failing ?? 0
-        full? += other.full ?? 0
+        failing += other.failing
+        full += other.full
         mailbox += other.mailbox
         isMailboxCapped = isMailboxCapped || other.isMailboxCapped
         restarts += other.restarts

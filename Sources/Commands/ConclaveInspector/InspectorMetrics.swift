@@ -20,7 +20,7 @@ struct InspectorMetrics {
         add("cluster_active_servers", "Servers that may own names and keys.", cluster.servers.count(where: \.isActive))
         add("cluster_names", "Registered names.", cluster.names)
         add("cluster_snapshot_failed", "Whether the last snapshot has failed.", cluster.snapshotFailure == nil ? 0 : 1)
-        if let sizes = cluster.sizes { add(sizes) }
+        add(cluster.sizes)
         let turns = cluster.turns
         let attempts = cluster.jobAttempts
         add("turns_total", "Turns of durable actors on this server.", turns.mapValues(\.total))

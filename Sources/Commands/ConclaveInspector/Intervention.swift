@@ -12,8 +12,6 @@ struct Intervention: Equatable, Sendable {
     let change: Change
     let isDryRun: Bool
     let plan: String?
-    /// The command of release 0.4.0 fails for an answer with a plan. It passes neither `dry-run` nor `plan`.
-    let wantsPlan: Bool
 
     /// Nil for other paths.
     init?(_ request: HTTPRequest, allowsChanges: Bool) throws(HTTPRefusal) {
@@ -37,7 +35,6 @@ struct Intervention: Equatable, Sendable {
         }
         isDryRun = try query.number("dry-run", in: 0...1) == 1
         plan = query["plan"]
-        wantsPlan = query["dry-run"] != nil || query["plan"] != nil
     }
 
     func report(from cluster: ActorCluster, timeout: Duration) async throws -> InterventionReport {
@@ -69,6 +66,6 @@ struct Intervention: Equatable, Sendable {
             throw HTTPRefusal("504 Gateway Timeout", "The change may or may not have been made. It is safe to repeat.")
         }
         guard let made else { throw absent }
-        return InterventionReport(done: !isDryRun, plan: wantsPlan ? made : nil)
+        return InterventionReport(done: !isDryRun, plan: made)
     }
 }

@@ -145,6 +145,6 @@ enum RepairQuestion: Equatable, Sendable {
 extension HTTPRefusal {
     fileprivate static let readOnlyForFollowing = forbidden(
         "This inspector only reads. To begin to follow a kind, start it with 'allowsChanges: true'. That writes to the "
-            + "log, and no server can return to release 0.5.0 afterwards. An export without a position needs neither."
+            + "log. An export without a position does not."
     )
 }

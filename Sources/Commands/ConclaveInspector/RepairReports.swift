@@ -23,7 +23,7 @@ package struct RepairReport: Codable, Equatable, Sendable {
     package let answers: [Answer]
     /// The `line` for the next part of an import.
     package let nextLine: Int?
-    /// Nil for a repetition, before the last part of an import, and from release 0.4.0.
+    /// Nil for a repetition, and before the last part of an import.
     package let plan: DurableRepairs.Plan?
 }
 
@@ -31,8 +31,7 @@ package struct RepairReport: Codable, Equatable, Sendable {
 package struct InterventionReport: Codable, Equatable, Sendable {
     /// False for a dry run.
     package let done: Bool
-    /// Nil unless the request has `dry-run` or `plan`.
-    package let plan: DurableRepairs.Plan?
+    package let plan: DurableRepairs.Plan
 }
 
 /// Both are nil until the snapshot is written.

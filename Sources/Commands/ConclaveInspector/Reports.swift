@@ -16,8 +16,7 @@ package struct StatusReport: Codable, Equatable, Sendable {
         package let messagesSent: Int
         package let messagesReceived: Int
         package let queuedBytes: Int
-        /// Nil from an older inspector.
-        package var isEncrypted: Bool?
+        package let isEncrypted: Bool
     }
 
     package struct Singleton: Codable, Equatable, Sendable {
@@ -44,11 +43,10 @@ package struct StatusReport: Codable, Equatable, Sendable {
         package let names: Int
         package let turns: [String: Count]
         package let jobAttempts: [String: Count]
-        /// A `LinkEncryption`. This and `refusals` are nil from an older inspector.
-        package var encryption: String?
-        package var refusals: [RefusalReport]?
-        /// Nil from an older inspector.
-        package var sizes: SizesReport?
+        /// A `LinkEncryption`.
+        package let encryption: String
+        package let refusals: [RefusalReport]
+        package let sizes: SizesReport
     }
 
     package let system: String
@@ -102,7 +100,6 @@ package struct StatusReport: Codable, Equatable, Sendable {
     }
 }
 
-/// Release 0.3.0 does not report the properties that are optional without a stated reason.
 package struct ActorReport: Codable, Equatable, Sendable {
     /// Failures without a pause of ten minutes between them.
     package struct Failures: Codable, Equatable, Sendable {
@@ -116,8 +113,8 @@ package struct ActorReport: Codable, Equatable, Sendable {
     package struct Totals: Codable, Equatable, Sendable {
         package var actors = 1
         package var stuck = 0
-        package var failing: Int? = 0
-        package var full: Int? = 0
+        package var failing = 0
+        package var full = 0
         package var mailbox = 0
         package var isMailboxCapped = false
         package var restarts = 0
@@ -145,11 +142,11 @@ package struct ActorReport: Codable, Equatable, Sendable {
     package let totals: Totals
     /// The number of children that are not collapsed.
     package let childCount: Int
-    package var isLibrary: Bool? = false
+    package var isLibrary = false
     /// Whether it keeps failing, or waits for its restart after a failure.
-    package var isFailing: Bool? = false
+    package var isFailing = false
     /// Whether its mailbox is full, or has overflowed since the previous scan.
-    package var isFull: Bool? = false
+    package var isFull = false
     /// Nil if it has not failed lately.
     package var failures: Failures?
     /// Some of the children, the urgent ones first.
@@ -168,8 +165,8 @@ package struct TreeReport: Codable, Equatable, Sendable {
     package let urgent: [ActorReport]
     /// After a search or a sort, its `children` are a flat list of the actors below it.
     package let top: ActorReport
-    /// How many of the library's own actors are left out. Nil from release 0.3.0.
-    package let collapsed: Int?
+    /// How many of the library's own actors are left out.
+    package let collapsed: Int
     /// The length of the flat list, if there is one.
     package let matches: Int?
     /// The value of `after` for further children of `top`.

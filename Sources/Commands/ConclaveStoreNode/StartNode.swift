@@ -18,7 +18,7 @@ func startNode(
         try Socket.listen(on: options.access.host.with(port: options.clientPort))
     }
     let clientPort = clientSocket.localAddress?.port ?? options.clientPort
-    // A directory that cannot be used is reported before a peer port that is taken, as in release 0.1.0.
+    // A directory that cannot be used is reported before a peer port that is taken.
     var raft = options.raftOptions(cluster: try options.findClusterID())
     let hasJoinFile = try JoinFile(in: options.dataDirectory) != nil
     if hasJoinFile {

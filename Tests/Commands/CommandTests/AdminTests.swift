@@ -272,14 +272,6 @@ struct AdminTests {
         }
     }
 
-    @Test("health asks a server of the previous release for the problems that it knows")
-    func healthOfOldServer() throws {
-        let old = try OddServer(answering: "-ERR unknown command\r\n")
-        defer { old.stop() }
-        _ = SubcommandOutcome.run(["health", "--endpoints", old.address])
-        #expect(old.heard.map { $0.contains("RAFT.INFO") } == [false, true])
-    }
-
     @Test("a server is found behind many servers that hang")
     func manyHangingServers() throws {
         // It names a leader, so the command does not wait for a better answer.

@@ -58,7 +58,7 @@ extension TemporaryDirectory {
     }
 }
 
-/// Gives these answers in their order, as an inspector of another release or a proxy would.
+/// Gives these answers in their order, as an inspector or a proxy would.
 ///
 /// With the status 0, the body is the whole response.
 private final class ScriptedInspector: Sendable {
@@ -145,22 +145,17 @@ struct ExportCommandTests {
         }
     }
 
-    @Test("an older inspector gives a plain export, and an expired one leaves no file", .proves("export-1"))
+    @Test("an export passes over other servers, and an expired one leaves no file", .proves("export-1"))
     func otherInspectors() async throws {
         let folder = try TemporaryDirectory.created()
-        let older = (400, "This path takes only these parameters: kind, after.")
         let first = (200, #"{"rows":["1"],"next":"a"}"#)
         let last = (200, #"{"rows":["2"]}"#)
-        let output = try await export([folder["old"]], at: ScriptedInspector([older, first, last]).address)
-        #expect(output.contains("different moments") && folder.text("old") == "1\n2\n")
-        let refusal = await failure([folder["csv"], "--csv"], at: try ScriptedInspector([older]).address)
-        #expect(refusal.contains("older release"))
-        let proxy = try ScriptedInspector([first, (409, "Any text."), older, last], conflict: "other-server")
+        let proxy = try ScriptedInspector([first, (409, "Any text."), last], conflict: "other-server")
         _ = try await export([folder["proxy"]], at: proxy.address)
         #expect(folder.text("proxy") == "1\n2\n")
         let expired = await failure([folder["cut"]], at: try ScriptedInspector([first, (409, "Expired.")]).address)
         let files = try FileManager.default.contentsOfDirectory(atPath: folder.path)
-        #expect(expired == "Expired." && files.sorted() == ["old", "proxy"])
+        #expect(expired == "Expired." && files == ["proxy"])
     }
 
     @Test("raw CSV has each text and number as it is", .proves("export-3"))
@@ -215,7 +210,7 @@ struct ExportCommandTests {
     @Test("a backup that is not held begins again, and ends its download if it fails", arguments: [false, true])
     func abandonedBackup(isCutByProxy: Bool) async throws {
         let folder = try TemporaryDirectory.created()
-        let hold = isCutByProxy ? [(200, ""), (409, "Closed.")] : [(404, "This path is unknown.")]
+        let hold = isCutByProxy ? [(200, ""), (409, "Closed.")] : [(503, "busy")]
         let rest = [(200, #"{"id":1,"bytes":9}"#), (503, "busy"), (200, "3"), (200, "4")]
         let inspector = try ScriptedInspector(hold + rest, conflict: "backup-closed")
         let client = InspectorClient(address: inspector.address, password: nil)
@@ -272,7 +267,7 @@ struct ExportCommandTests {
 
         let following = [folder["changes"], "--position", folder["position"]]
         #expect(await failure(following, at: address).contains("add --begin"))
-        #expect(await failure(following + ["--begin"], at: address).contains("release 0.5.0"))
+        #expect(await failure(following + ["--begin"], at: address).contains("allowsChanges: true"))
         #expect(
             await failure([folder["x"], "--position", folder["csv"], "--begin"], at: address).contains("no position")
         )

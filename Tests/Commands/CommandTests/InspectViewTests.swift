@@ -52,19 +52,22 @@ struct InspectViewTests {
         #expect(InspectText.more("\u{A0}\u{E0041}").hasSuffix(#"$'\u00a0\U000e0041'"# + "\n"))
     }
 
-    @Test("the tree of release 0.3.0 is readable, and an actor's trouble is in its row")
+    @Test("an actor's trouble is in its row")
     func trouble() throws {
-        let totals = #"{"actors":1,"stuck":0,"mailbox":0,"isMailboxCapped":false,"restarts":0,"messagesPerSecond":0}"#
+        let totals =
+            #"{"actors":1,"stuck":0,"failing":0,"full":0,"#
+            + #""mailbox":0,"isMailboxCapped":false,"restarts":0,"messagesPerSecond":0}"#
         func text(_ more: String) throws -> String {
             let actor =
                 #"{"id":"1","name":"a","path":"/a","type":"A","state":"receiving","isStuck":false,"restarts":0,"#
-                + #""isMailboxCapped":false,"totals":\#(totals),"childCount":0,"children":[]\#(more)}"#
+                + #""isMailboxCapped":false,"totals":\#(totals),"childCount":0,"isLibrary":false,"#
+                + #""children":[]\#(more)}"#
             let tree =
-                #"{"totals":\#(totals),"isTruncated":false,"hasRates":true,"refreshSeconds":1,"#
+                #"{"totals":\#(totals),"isTruncated":false,"hasRates":true,"refreshSeconds":1,"collapsed":0,"#
                 + #""urgent":[\#(actor)],"top":\#(actor)}"#
             return InspectText.actors(try decode(tree))
         }
-        #expect(try !text("").contains("FAILING"))
+        #expect(try !text(#","isFailing":false,"isFull":false"#).contains("FAILING"))
         let bad = try text(#","isFailing":true,"isFull":true,"failures":{"count":4,"ageSeconds":2,"error":"b\nc"}"#)
         #expect(bad.contains("FAILING, FULL, receiving") && bad.contains(#"/a failed 2 s ago: b\nc"#), "\(bad)")
     }

@@ -150,12 +150,6 @@ import Testing
         #expect(beside(["term": 9, "last_term": 4, "last_index": 9]) == "")
         let foreign: [String: Int64] = ["last_term": 6, "last_index": 1]
         #expect(refusal(of: "\(path)/node-3", incarnation: 99, log: foreign, isDamaged: false) == "")
-        // The answers of releases up to 0.7.0.
-        #expect(beside(["term": 5, "last_index": 3, "commit_index": 3]).contains("is newer"))
-        #expect(beside(["term": 5, "last_index": 3]).contains("may be newer"))
-        #expect(beside(["term": 6, "last_index": 1]).contains("may be newer"))
-        #expect(beside(["term": 5, "last_index": 2]) == "")
-        #expect(beside(["term": 4, "last_index": 9]) == "")
     }
 
     @Test("a directory from before a replacement counts the replacement")

@@ -204,7 +204,7 @@ struct DurableInspectionTests {
             let response = try viewer().send(target + query, method: "POST")
             try #require(response.status == "200 OK", "\(response)")
             let report = try JSONDecoder().decode(InterventionReport.self, from: Data((response.body ?? "").utf8))
-            return (report.done, try #require(report.plan))
+            return (report.done, report.plan)
         }
         let log = RepairWorld.Notes()
         try #require(servers.cluster(on: NodeID(1))).system.onLog { line in log.lines.withLock { $0.append(line.text) }
@@ -226,8 +226,9 @@ struct DurableInspectionTests {
         let ids = try setAside().rows.map(\.id)
         #expect(try planAndCommit("/api/retry?id=\(ids[0])") == ["retry message"])
         #expect(try planAndCommit("/api/discard?id=\(ids[1])") == ["remove message"])
-        // The command of release 0.4.0 reads only Booleans.
-        #expect(try viewer().send("/api/discard?id=\(ids[2])", method: "POST").body == #"{"done":true}"# + "\n")
+        let plain = try viewer().send("/api/discard?id=\(ids[2])", method: "POST").body ?? ""
+        let report = try JSONDecoder().decode(InterventionReport.self, from: Data(plain.utf8))
+        #expect(report.done && report.plan.steps.map(\.action) == ["remove message"])
         #expect(try setAside().rows.isEmpty)
     }
 

@@ -45,7 +45,7 @@ struct ExportTests {
         try world.add(5, to: last)
         let second: ExportPage = try viewer.get(Self.plain + "&after=" + #require(first.next))
         #expect(first.rows + second.rows == before && second.total == Self.keyCount && second.position == nil)
-        // The route of release 0.5.0 continues on any server, with the states of that time.
+        // Without `moment`, an export continues on any server, with the states of that time.
         let later: ExportPage = try world.viewer(2).get("/api/export?kind=till&after=" + #require(released.next))
         #expect(later.rows.count == 1 && later.rows[0].contains(#""total":6"#))
 

@@ -68,31 +68,6 @@ struct ImportPlanTests {
         #expect(try world.export().allSatisfy { $0.contains(#""cluster":""#) })
     }
 
-    @Test("beside servers of 0.4.0, an import writes no key that its plan lacks", arguments: [false, true])
-    func withoutGuards(hasEdit: Bool) throws {
-        try world.add(1)
-        let lines = try world.export() + (hasEdit ? [RepairWorld.line("b")] : [""])
-        let repairs = try world.cluster().durableRepairs.with(\.mayUseGuards, false)
-        let begun = try world.simulation.run {
-            var upload = try StateImport(repairs, of: "till", replacing: true, requestID: "i", timeout: .seconds(5))
-            _ = try await upload.add([Array(lines[0].utf8)], isLast: false)
-            return upload
-        }
-        try world.add(50)
-        let receipt = try world.simulation.run {
-            var upload = begun
-            return try await upload.add([Array(lines[1].utf8)], isLast: true)
-        }
-        #expect(try receipt.plan.counts == (hasEdit ? ["add key": 1] : [:]) && world.add(0) == 51)
-        func again(_ lines: [String]) throws -> String {
-            try world.refusal { _ in
-                try await repairs.importStates(lines, of: "till", replacing: true, requestID: "i").wasRepeated
-            }
-        }
-        #expect(try again(lines) == "no error, but true" && world.add(0) == 51)
-        #expect(try again([RepairWorld.line("c")]).contains("has used this request id"))
-    }
-
     @Test("a file without keys is imported with a warning", arguments: [[], ["", " "], [StateLine.bareEnd]])
     func emptyFile(lines: [String]) throws {
         let text = try replacing(lines)
@@ -153,8 +128,8 @@ struct ImportPlanTests {
         #expect(try world.add(0, to: first) == 2 && collectedBytes == 0)
     }
 
-    @Test("an inspector finishes an import that one of release 0.4.0 has begun")
-    func begunByOldInspector() throws {
+    @Test("an inspector finishes an import whose first part was stored in table version 2")
+    func begunInOldTable() throws {
         let state = StoredState(version: 0, bytes: try encodeDurable(Till()))
         let entry = ImportPart.Entry(key: try ClusterName("a"), line: 1, state: state)
         let part = ImportPart(kind: try ClusterName("till"), lines: 1..<2, entries: [entry])

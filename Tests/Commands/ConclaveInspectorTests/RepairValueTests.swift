@@ -35,7 +35,7 @@ struct RepairValueTests {
         return ""
     }
 
-    @Test("a number is no date, unless an export of release 0.4.0 has written it")
+    @Test("a number is no date, unless an export of data format 5 has written it")
     func dates() {
         for number in ["1767225600", "1767225600000", "20260101"] {
             #expect(refusal(#"{"expires":\#(number)}"#).contains("'expires' is invalid: a number names no date"))

@@ -108,11 +108,9 @@ struct RunningClusterTests {
         }
         let tree: TreeReport = try await get(.actors(ActorTree.Selection(depth: 9)), program)
         #expect(leaves(tree.top).map(\.name).sorted() == ["Manager", "remote-9"])
-        #expect(leaves(tree.top).allSatisfy { $0.isLibrary == false } && tree.collapsed ?? 0 > 20)
-        let folded: TreeReport = try await get(.actors(ActorTree.Selection(listsCollapsed: true)), program)
-        #expect(folded.top.children.contains { $0.name == "node" && $0.children.isEmpty && $0.childCount > 0 })
+        #expect(leaves(tree.top).allSatisfy { !$0.isLibrary } && tree.collapsed > 20)
         let whole: TreeReport = try await get(.actors(ActorTree.Selection(showsLibrary: true)), program)
-        #expect(whole.top.children.filter { $0.isLibrary == false }.map(\.name) == ["remote-9"])
+        #expect(whole.top.children.filter { !$0.isLibrary }.map(\.name) == ["remote-9"])
         #expect(whole.top.children.contains { $0.name == "node" } && whole.collapsed == 0)
         await system.shutdown()
     }

@@ -29,7 +29,7 @@ struct StoredFormRepairTests {
         mutating func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
     }
 
-    /// Without a type, its `state` is the same as in an export of release 0.4.0.
+    /// Without a type, its `state` is the same as in an export of data format 5.
     private func line(_ till: LaterTill, type: (any DurableBehavior.Type)? = nil) throws -> String {
         let state = StoredState(version: 0, bytes: try encodeDurable(till))
         let text = StateLine.text(of: state, try ActorKey(kind: "till", key: "a"), type: type)

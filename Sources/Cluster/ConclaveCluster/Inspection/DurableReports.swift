@@ -91,9 +91,6 @@ package struct KeyReport: Codable, Equatable, Sendable {
     package let revision: String?
     /// Messages that were set aside, then timers, then sends.
     package let inbox: ReportPage<MessageReport>
-
-    // Reports of release 0.3.0 lack the following fields.
-
     package var lastTurn: MomentReport?
     /// In place of `lastTurn`, for a state from before the cluster stored such times: when it began to do so.
     package var lastTurnBefore: MomentReport?
@@ -124,7 +121,7 @@ package struct PendingJobReport: Codable, Equatable, Sendable {
     package let starterKind: String
     package let starterKey: String
     package let state: JobFailureReport.State
-    /// Nil for a job that release 0.3.0 still runs.
+    /// Nil for a job that is still stored in table version 1.
     package let started: MomentReport?
     package let attempts: Int
     package let failures: Int
@@ -215,6 +212,5 @@ package struct JobFailureReport: Codable, Equatable, Sendable {
     package let runsOn: UInt64?
     package let dueInSeconds: Double?
     package let isCancelled: Bool
-    /// Nil in the reports of release 0.3.0.
-    package let state: State?
+    package let state: State
 }

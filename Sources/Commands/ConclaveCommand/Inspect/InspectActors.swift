@@ -24,7 +24,6 @@ struct ActorListOptions: Equatable {
         }
     }
 
-    /// Empty without options, which an inspector of release 0.3.0 would refuse.
     var query: String { HTTPQuery.text(["search": search, "sort": order, "library": showsLibrary ? "1" : nil]) }
 }
 
@@ -40,7 +39,7 @@ extension InspectText {
     static func summary(_ tree: TreeReport) -> String {
         let totals = tree.totals
         let problems = [(totals.failing, "failing"), (totals.full, "with a full mailbox")].compactMap { count, words in
-            count.flatMap { $0 > 0 ? "\($0) \(words), " : nil }
+            count > 0 ? "\(count) \(words), " : nil
         }
         return "\(tree.isTruncated ? "more than " : "")\(totals.actors) actors, \(totals.stuck) stuck, "
             + problems.joined() + "\(totals.mailbox)\(totals.isMailboxCapped ? "+" : "") messages waiting, "
@@ -80,8 +79,8 @@ extension InspectText {
         let count = (actor.mailbox?.description ?? "?") + (actor.isMailboxCapped ? "+" : "")
         let mailbox = count + (actor.capacity.map { " of \($0)" } ?? "")
         var states = [actor.isStuck ? "STUCK for \(time(actor.busySeconds ?? 0))" : actor.state]
-        if actor.isFull == true { states.insert("FULL", at: 0) }
-        if actor.isFailing == true { states.insert("FAILING", at: 0) }
+        if actor.isFull { states.insert("FULL", at: 0) }
+        if actor.isFailing { states.insert("FAILING", at: 0) }
         return [
             indent + name.visibleKey, actor.id, mailbox, actor.messagesPerSecond.map(whole) ?? "?", "\(actor.restarts)",
             "\(actor.failures?.count ?? 0)", states.joined(separator: ", "), actor.type,

@@ -32,7 +32,7 @@ extension KeyReport: HintedReport {
 
 extension TreeReport: HintedReport {
     var hints: String {
-        guard let collapsed, collapsed > 0 else { return InspectText.more(next) }
+        guard collapsed > 0 else { return InspectText.more(next) }
         return "\n\(collapsed) actors of Conclave itself are collapsed. To see them, add --library\n"
             + InspectText.more(next)
     }

@@ -67,7 +67,6 @@ struct InspectRepair: Equatable {
     /// The path and the query of a request about the kind, and about the key if the subcommand has one.
     func target(_ path: String, _ more: KeyValuePairs<String, String?> = [:]) -> String {
         let key = subcommand.usage.contains("KEY") ? words[1] : nil
-        // An inspector of release 0.4.0 refuses these, so it never takes a dry run for a change.
         let options = HTTPQuery.text([
             "dry-run": isDryRun ? "1" : nil, "plan": plan, "force": isForced ? "1" : nil,
             "partial": isPartial ? "1" : nil,

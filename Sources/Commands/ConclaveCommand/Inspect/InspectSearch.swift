@@ -40,7 +40,6 @@ struct InspectSearch: Equatable {
         let idle = arguments.values["--idle"]
         let field = arguments.values["--by"]
         do {
-            // An inspector of release 0.4.0 would take a second condition as part of the value.
             conditions = try (arguments.repeatedValues["--where"] ?? []).flatMap { try ConditionList.split($0) }
             _ = try KeyFilter(kind: kind, conditions: conditions, idle: idle)
             if let field { _ = try StatePath(field) }
@@ -95,7 +94,7 @@ struct InspectSearch: Equatable {
         _ options: InspectOptions
     ) throws -> String {
         if unknownAge > 0 {
-            let reason = "their last turns were before the upgrade from release 0.3.0, which is more recent than --idle"
+            let reason = "their last turns were before the cluster began to store such times, less than --idle ago"
             StandardStreams.warn("\(unknownAge) matching keys of unknown age are left out: \(reason)")
         }
         guard options.json else { return text() }

@@ -36,7 +36,7 @@ enum InspectText {
         text += refusals(cluster)
         let singletons = cluster.singletons.map { [$0.name, $0.server?.description ?? "none", "\($0.token)"] }
         if !singletons.isEmpty { text += "\n" + AdminTable(["singleton", "server", "token"], singletons).text }
-        return text + (cluster.sizes.map(sizes) ?? "")
+        return text + sizes(cluster.sizes)
     }
 
     static func kinds(_ page: ReportPage<KindReport>) -> String {
@@ -101,8 +101,7 @@ enum InspectText {
     static func jobs(_ page: ReportPage<JobFailureReport>) -> String {
         guard !page.rows.isEmpty else { return "no job is failing\n" }
         let rows = page.rows.map { job in
-            let next =
-                job.runsOn.map { "runs on server \($0)" } ?? job.dueInSeconds.map(due) ?? job.state?.rawValue ?? ""
+            let next = job.runsOn.map { "runs on server \($0)" } ?? job.dueInSeconds.map(due) ?? job.state.rawValue
             let starter = "\(job.starterKind) \(job.starterKey.visibleKey)"
             return [job.kind, job.key, starter, "\(job.attempts)", job.isCancelled ? "cancelled" : next, job.error]
         }

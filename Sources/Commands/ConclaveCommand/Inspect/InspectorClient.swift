@@ -106,7 +106,7 @@ struct InspectorClient {
             let message = "the answer has the status \(status), and is not an inspector's. \(advice)"
             throw CommandFailure(code: (300..<500).contains(status) ? .unavailable : lost, message: message)
         }
-        let fault = InspectorFault(status: status, head: head, text: reason)
+        let fault = InspectorFault(head: head)
         switch status {
         case 401:
             throw CommandFailure(

@@ -146,7 +146,7 @@ struct RepairRun {
     /// - Parameter isHeld: whether to hold a connection with which the download ends.
     private func backup(to path: String, request: String, isHeld: Bool) throws(CommandFailure) -> String {
         var size = 0
-        // Releases up to 0.6.0 refuse to hold a connection, and so cannot see that this client has left.
+        // Without a held connection, the server cannot see that this client has left.
         let open = Mutex<(id: Int, bytes: Int)?>(nil)
         let abandon: @Sendable () -> Void = { [client] in
             guard let backup = open.withLock({ $0.take() }) else { return }

@@ -218,7 +218,7 @@ enum ToolSubcommands {
           delete KIND KEY       remove a key's state, timers and jobs
           remove KIND           remove a kind that no server runs
           import KIND FILE      store all states of an export, or none
-          export … --begin      follow the kind from now on. No server can return to release 0.5.0 afterwards
+          export … --begin      follow the kind from now on
           migrate KIND          bring all states to the current version; this ends rollbacks
 
         For JSON, you may also pass @FILE. For JSON or FILE, - is standard input or output. Hints go to

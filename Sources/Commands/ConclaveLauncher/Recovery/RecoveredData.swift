@@ -174,7 +174,8 @@ struct RecoveredData {
         guard exists(path + ".recovery-ready") || exists("\(path)/\(Note.fileName)") else { return }
         throw CommandFailure(
             code: .dataError,
-            message: "release 0.1.0 began a recovery of \(path). Run the command of that release again to complete it"
+            message: "\(path) has an unfinished recovery of data format 2. To complete it, run the command again "
+                + "with the program that began it"
         )
     }
 

@@ -4,7 +4,7 @@ package import RaftCore
 
 /// The paragraphs of advice that a server and a launcher share. Each command has its own line, after two spaces.
 package struct RepairAdvice {
-    /// From where the unit of releases up to 0.7.0 loads its credentials. systemd does not tell a service.
+    /// From where a unit is assumed to load its credentials. systemd does not tell a service.
     private static let credentialSource = "/etc/conclave"
     package static let joiningService = "For a service, see 'Replace a server that lost its data' in the manual"
 

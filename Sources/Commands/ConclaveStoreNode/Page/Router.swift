@@ -46,7 +46,7 @@ struct Router {
             if !words.isEmpty { faults.append(try PageFault(words, servers: faultTargets)) }
         }
         guard !faults.isEmpty else { throw .invalidFault("the body is empty") }
-        // Releases ignored the query, so other parameters are not refused.
+        // Other parameters are ignored.
         let parameters = String(decoding: request.query, as: UTF8.self).split(separator: "&")
         let wait = parameters.first { $0 == "wait" || $0.hasPrefix("wait=") }?.dropFirst("wait=".count) ?? "false"
         guard let waits = ["": true, "1": true, "true": true, "0": false, "false": false][wait] else {

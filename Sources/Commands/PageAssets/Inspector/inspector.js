@@ -47,7 +47,7 @@ function health() {
       : down.length > 0 ? pill("bad", `${count(down.length, "server is", "servers are")} down`)
       : pill("good", `${count(cluster.servers.length, "server is", "servers are")} up`),
     cluster?.snapshotFailure !== undefined && pill("bad", "Snapshots fail"),
-    cluster?.sizes?.warnings.length > 0 && pill("gold", count(cluster.sizes.warnings.length, "size warning")),
+    cluster?.sizes.warnings.length > 0 && pill("gold", count(cluster.sizes.warnings.length, "size warning")),
     stuck > 0 && pill("bad", count(stuck, "stuck handler")),
     failing > 0 && pill("bad", count(failing, "failing actor")),
     full > 0 && pill("bad", count(full, "full mailbox", "full mailboxes")),
@@ -75,7 +75,7 @@ function draw() {
       ring: ringView(cluster, rows),
       notes: notesView(cluster, events),
       kinds: kindsView(cluster, rows, kinds.data?.ageSeconds, kind => keys.choose(kind)),
-      sizes: cluster.sizes ? sizesView(cluster.sizes) : [],
+      sizes: sizesView(cluster.sizes),
       attention: attention.view(),
       keys: keys.listView(),
       key: keys.detailView(),

@@ -141,7 +141,7 @@ export class Search {
       !found && !this.#error && hint("Searching…"),
       found && (this.#asked.isCount ? this.#countsView(found) : this.#keysView(found)),
       found?.unknownAge > 0 && hint(`Left out: ${count(found.unknownAge, "matching key")} of unknown age. `
-        + "Their last turns were before the upgrade from release 0.3.0, which is more recent than the idle time."),
+        + "Their last turns were before the cluster began to store such times, less than the idle time ago."),
     ]);
   }
 }

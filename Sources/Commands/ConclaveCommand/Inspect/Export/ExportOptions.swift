@@ -34,7 +34,4 @@ struct ExportOptions: Equatable {
             throw refuse("\(error)")
         }
     }
-
-    /// Whether the inspectors of all releases can do it.
-    var isPlain: Bool { conditions.isEmpty && dialect == nil && positionPath == nil }
 }

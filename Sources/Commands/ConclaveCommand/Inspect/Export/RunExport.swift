@@ -51,7 +51,6 @@ struct ExportRun {
         } check: { _ in
         }
         if let positionPath = options.positionPath { try save(summary.position, at: positionPath, after: path) }
-        if options.begins { hints += "The cluster follows this kind, so no server can return to release 0.5.0.\n" }
         if options.dialect == nil, path.lowercased().hasSuffix(".csv") {
             summary.warnings.append("the file has JSON Lines. For CSV, add --csv")
         }
@@ -105,17 +104,14 @@ struct ExportRun {
         var progress = ProgressLine()
         defer { progress.clear() }
         let showsProgress = options.path != nil || !Self.mixes(.standardOutput, with: .standardError)
-        var (page, isOneMoment) = try firstPage(from: position)
-        if !isOneMoment {
-            summary.warnings.append("an inspector of an older release may export two keys from different moments")
-        }
+        var page = try ask(target(from: position, after: nil))
         while true {
             if let part = page.table { try table?.add(part) }
             try write(page.rows.flatMap { Array($0.utf8) + [UInt8(ascii: "\n")] })
             summary.count += page.table?.rows.count ?? page.rows.count
             guard let next = page.next else { break }
             if showsProgress { progress.show(Self.progress(summary.count, of: page.total)) }
-            page = try self.page(target(from: position, after: next, isOneMoment: isOneMoment))
+            page = try self.page(target(from: position, after: next))
         }
         try table?.write(to: write)
         summary.position = page.position
@@ -133,47 +129,27 @@ struct ExportRun {
         return count == 0 ? "the server selects the keys" : "exported \(count) keys"
     }
 
-    private func firstPage(from position: String?) throws(CommandFailure) -> (ExportPage, isOneMoment: Bool) {
-        do { return (try ask(target(from: position, after: nil, isOneMoment: true)), true) } catch {
-            guard Self.isOfOlderRelease(error) else { throw error }
-            guard options.isPlain else {
-                let message = "this inspector is of an older release. Upgrade it for --where, --csv and --position"
-                throw CommandFailure(code: .errorReply, message: message)
-            }
-            return (try ask(target(from: nil, after: nil, isOneMoment: false)), false)
-        }
-    }
-
     /// Only the server that has begun an export has its next page, so a request that reaches another is repeated.
     private func page(_ target: String) throws(CommandFailure) -> ExportPage {
         for _ in 1..<Self.attemptsPerPage {
             do { return try ask(target) } catch {
-                guard error.inspectorFault == .refused(.otherServer) || Self.isOfOlderRelease(error) else {
-                    throw error
-                }
+                guard error.inspectorFault == .refused(.otherServer) else { throw error }
             }
         }
         return try ask(target)
-    }
-
-    private static func isOfOlderRelease(_ failure: CommandFailure) -> Bool {
-        failure.inspectorFault == .refused(.unknownParameter)
     }
 
     private func ask(_ target: String) throws(CommandFailure) -> ExportPage {
         do { return try client.ask(target, for: ExportPage.self, body: options.begins ? [] : nil).value } catch {
             var error = error
             if error.inspectorFault == .refused(.positionLost) { error.message += " For that, add --begin" }
-            if options.begins, error.inspectorFault == .stranger {
-                error.message += ". An inspector of release 0.5.0 or older cannot follow a kind"
-            }
             throw error
         }
     }
 
-    private func target(from position: String?, after: String?, isOneMoment: Bool) -> String {
+    private func target(from position: String?, after: String?) -> String {
         let query = HTTPQuery.text([
-            "kind": kind, "moment": isOneMoment && !options.begins ? "1" : nil, "position": position,
+            "kind": kind, "moment": options.begins ? nil : "1", "position": position,
             "table": options.dialect == nil ? nil : "1", "after": after,
         ])
         let conditions = options.conditions.map { "&" + HTTPQuery.text(["where": $0]) }

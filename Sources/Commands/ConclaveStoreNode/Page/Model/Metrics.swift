@@ -23,8 +23,8 @@ struct Metrics {
         add("raft_proposals_pending", "Proposals of this server that are not committed.", \.raft.pendingProposals)
         add("raft_log_bytes", "The size of the log on disk.", \.logBytes)
         flag("raft_quarantined", "Whether the log is damaged and awaiting repair.", \.isQuarantined)
-        flag("raft_snapshot_failed", "Whether the last snapshot has failed.") { $0.hasSnapshotFailed == true }
-        add("raft_peers_silent", "On a leader, peers that do not answer.") { $0.silentPeers ?? 0 }
+        flag("raft_snapshot_failed", "Whether the last snapshot has failed.", \.hasSnapshotFailed)
+        add("raft_peers_silent", "On a leader, peers that do not answer.", \.silentPeers)
         addFollowers()
         flag("disk_stalled", "Whether a write has waited for two election timeouts.", \.isDiskStalled)
         flag("disk_full", "Whether the server refuses writes for lack of disk space.", \.isDiskFull)

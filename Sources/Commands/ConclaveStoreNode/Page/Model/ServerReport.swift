@@ -30,12 +30,11 @@ package struct ServerReport: Codable, Sendable {
     var isQuarantined: Bool
     var isDiskStalled: Bool
     var isDiskFull: Bool
-    /// Nil in a report of release 0.5.0 or earlier, like `silentPeers`.
-    var hasSnapshotFailed: Bool?
-    var silentPeers: Int?
+    var hasSnapshotFailed: Bool
+    var silentPeers: Int
     var logBytes: Int
     var stateBytes: Int
-    /// Nil in a report of release 0.5.0 or earlier.
+    /// Nil if the state has no limit.
     var stateLimitBytes: Int?
     var keys: Int
     var clients: Int
