@@ -43,6 +43,18 @@ private struct NewShop<Version: Statement>: CodableStateMachine {
     func answer(_ query: Int) -> Int { total }
 }
 
+/// Each command is the version that it needs.
+private struct BuiltInShop: CodableStateMachine, BaselineVersioned {
+    static let machineVersion = 2
+    static let baselineVersion = 1
+
+    static func requiredVersion(of command: Int) -> Int { command }
+
+    func apply(_ command: Int) -> Int { command }
+
+    func answer(_ query: Int) -> Int { 0 }
+}
+
 private let add = #"{"add":{"amount":5}}"#
 private let bonus = #"{"add":{"amount":5,"bonus":100}}"#
 private let double = #"{"double":{}}"#
@@ -86,6 +98,17 @@ private func gap(_ member: UInt64, needed: UInt32 = 1, found: UInt32?) -> Counti
         #expect(try cluster.submit(bonus, to: .n1) == gap(3, found: 0))
         try cluster.administrate(.remove(NodeID(3)), on: .n1)
         #expect(try cluster.submit(bonus, to: .n1) == .success(105))
+    }
+
+    @Test("a member that is down blocks only versions above the baseline")
+    func baseline() throws {
+        try cluster.start(.n1, .n2, as: BuiltInShop())
+        try cluster.lead(.n1)
+        #expect(try cluster.submit("1", to: .n2) == .success(1))
+        #expect(try cluster.submit("2", to: .n2) == gap(3, needed: 2, found: nil))
+        try cluster.start(.n3, as: BuiltInShop())
+        try cluster.pass(.milliseconds(200))
+        #expect(try cluster.submit("2", to: .n2) == .success(2))
     }
 
     @Test("a learner counts as a member")

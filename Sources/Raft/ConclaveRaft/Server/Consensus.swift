@@ -82,7 +82,7 @@ struct Consensus: Behavior {
         leaderWait = LeaderWait(ticks: options.leaderWaitTicks)
         links = OpenLinks(connectsOnSend: outbox.transport.connectsOnSend)
         let unseen = options.ignoresUnseenFounders && core.term == .zero ? Set(core.configuration.members) : []
-        versions = VersionGate(id: core.id, version: codec.machineVersion, unseen: unseen)
+        versions = VersionGate(id: core.id, version: codec.machineVersion, baseline: codec.baselineVersion, unseen: unseen)
         self.membership = membership
         self.outbox = outbox
         self.applier = applier

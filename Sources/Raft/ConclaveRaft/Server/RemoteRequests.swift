@@ -26,6 +26,7 @@ package enum RemoteAnswer: Hashable, Sendable {
 /// Gives consensus access to the state machine's requests and responses, without their types.
 struct RequestCodec: Sendable {
     let machineVersion: UInt32
+    let baselineVersion: UInt32
     let freesSpace: @Sendable ([UInt8]) -> Bool
     /// Nil if the query is local, or the state machine cannot encode queries.
     let encodeQuery: @Sendable (Completion) -> [UInt8]?
@@ -40,6 +41,7 @@ struct RequestCodec: Sendable {
 
     init<Machine: StateMachine>(_ machine: Machine.Type) {
         machineVersion = Machine.storedVersion
+        baselineVersion = Machine.storedBaselineVersion
         freesSpace = { Machine.freesSpace($0) }
         encodeQuery = { completion in
             guard !(completion is ReadBarrier) else { return nil }

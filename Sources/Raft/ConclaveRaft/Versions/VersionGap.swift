@@ -33,6 +33,9 @@ extension StateMachine {
     /// `machineVersion`, as the formats store it.
     static var storedVersion: UInt32 { stored(machineVersion) }
 
+    /// `baselineVersion`, as the formats store it. 0 for a user's machine.
+    static var storedBaselineVersion: UInt32 { stored((self as? any BaselineVersioned.Type)?.baselineVersion ?? 0) }
+
     /// `requiredVersion`, as the formats store it.
     static func storedVersion(of command: [UInt8]) -> UInt32 {
         machineVersion == 0 ? 0 : stored(requiredVersion(of: command[...]))

@@ -1,5 +1,11 @@
 import RaftCore
 
+/// A state machine of this package, whose oldest version follows from the protocol between servers.
+package protocol BaselineVersioned {
+    /// The `machineVersion` that every build has which can link to this one. Commands up to it need no reports.
+    static var baselineVersion: Int { get }
+}
+
 /// Decides whether all members can apply a command. A pure value.
 ///
 /// The first command of a version needs a report from every member. A report ends with its link, because the member may
@@ -8,13 +14,16 @@ import RaftCore
 struct VersionGate {
     let id: NodeID
     let own: UInt32
+    /// A member that has not reported counts as having this version. See `BaselineVersioned`.
+    private let baseline: UInt32
     private var reported: [NodeID: UInt32] = [:]
     /// The founders of a new cluster that this server has never heard of. Like servers that join, they block nothing.
     private var unseen: Set<NodeID>
 
-    init(id: NodeID, version: UInt32, unseen: Set<NodeID> = []) {
+    init(id: NodeID, version: UInt32, baseline: UInt32, unseen: Set<NodeID> = []) {
         self.id = id
         own = version
+        self.baseline = baseline
         self.unseen = unseen
     }
 
@@ -30,7 +39,7 @@ struct VersionGate {
     func gap(needed: UInt32, inUse: UInt32, members: @autoclosure () -> [NodeID]) -> VersionGap? {
         guard needed <= own else { return VersionGap(member: id, needed: needed, found: own) }
         guard needed > inUse else { return nil }
-        let gaps = members().filter { $0 != id && !unseen.contains($0) && reported[$0] ?? 0 < needed }
+        let gaps = members().filter { $0 != id && !unseen.contains($0) && reported[$0] ?? baseline < needed }
             .map { VersionGap(member: $0, needed: needed, found: reported[$0]) }
         return gaps.first { $0.found != nil } ?? gaps.first
     }

@@ -181,7 +181,6 @@ extension ClientConnection {
         case .info: finish(.success([service.information.clusterInfo.info]))
         case .health: service.information.checkHealth { [myself] in myself.send(.finished(.success([$0]))) }
         case .repairTime:
-            // A needless repair would keep older builds from reading the log.
             guard service.information.store.clock.aheadMilliseconds != nil else {
                 return finish(.success([.integer(0)]))
             }

@@ -18,7 +18,7 @@ private final class Garbage: Sendable {
 }
 
 /// Replicates a `KeyValueStore`. A command is a `WriteBatch`, a query is a list of reads.
-package struct KeyValueMachine: StateMachine, CommandStamper {
+package struct KeyValueMachine: StateMachine, CommandStamper, BaselineVersioned {
     private var store = KeyValueStore()
     private let sharedState: SharedStoreState
 
@@ -38,9 +38,11 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
 
     package var clock: AgreedClock? { sharedState.clock.agreed }
 
-    /// Release 0.1.0 has version 0. Raise this for each new kind of write, and return it from `requiredVersion`. A new
-    /// format of snapshots may be written only after such a write.
+    /// Raise this for each new kind of write, and return it from `requiredVersion`. A new format of snapshots may be
+    /// written only after such a write.
     package static var machineVersion: Int { TimeRepair.version }
+
+    package static var baselineVersion: Int { TimeRepair.version }
 
     package static func requiredVersion(of command: ArraySlice<UInt8>) -> Int {
         TimeRepair.isBatch(command) ? TimeRepair.version : 0
