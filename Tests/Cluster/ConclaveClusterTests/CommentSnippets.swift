@@ -30,8 +30,6 @@ private enum CommentSnippets {
             try turn.startTimer("reminder", every: .seconds(86_400), send: .remind)
 
             try turn.cancelTimer("reminder")
-
-            turn.delete(keepingJobs: true)
         }
 
         func receiveReadOnly(_ message: Message) -> Bool {
@@ -152,9 +150,6 @@ private enum CommentSnippets {
 
     static func reads(_ cluster: ActorCluster, _ byCustomer: DurableIndex<Order>) async throws {
         if try await cluster.storedState(of: Order.self, key: "17") == nil { print("no such order") }
-
-        let page = try await byCustomer.find(prefix: "an", skippingUnreadable: true)
-        print(page.entries.map(\.key), page.unreadable)
 
         print("ann has \(try await byCustomer.count("ann")) orders")
     }

@@ -68,26 +68,21 @@ public struct DurableDirectory: Sendable {
         }
     }
 
-    /// The keys of a kind that have state, messages or timers, sorted by their bytes.
+    /// The first `limit` keys of a kind that have state, messages or timers, sorted by their bytes.
     ///
-    /// Only keys that start with `prefix` are returned. The call reads all keys of the kind. For many keys, use
+    /// Only keys that start with `prefix` and come after the key `after` are returned. For the next page, pass the last
+    /// key of this one. A page with fewer than `limit` keys is the last.
+    ///
+    /// Each call reads all keys of the kind, shard by shard. If a turn changes a shard that the call has not read yet,
+    /// the server keeps a copy of that shard's index until the call has read it. For many keys, use
     /// ``scanKeys(of:prefix:timeout:)``.
     ///
     /// - Throws: `ClusterError`, for example if no majority answers within `timeout`; `CancellationError`.
-    public func keys(of kind: String, prefix: String = "", timeout: Duration = .seconds(10)) async throws -> [String] {
-        try await keys(of: kind, prefix: prefix, after: nil, limit: .max, timeout: timeout)
-    }
-
-    /// One page of the keys: the first `limit` that come after the key `after`.
-    ///
-    /// For the next page, pass the last key of this one. A page with fewer than `limit` keys is the last. Each call
-    /// reads all keys of the kind, shard by shard. If a turn changes a shard that the call has not read yet, the server
-    /// keeps a copy of that shard's index until the call has read it.
     public func keys(
         of kind: String,
         prefix: String = "",
         after: String? = nil,
-        limit: Int,
+        limit: Int = .max,
         timeout: Duration = .seconds(10)
     ) async throws -> [String] {
         let kind = try ClusterName(kind, as: "a kind")
@@ -107,22 +102,16 @@ public struct DurableDirectory: Sendable {
         return page.sorted.map(\.text)
     }
 
-    /// The oldest `limit` messages that were set aside, of all kinds.
+    /// The oldest `limit` messages that were set aside, of all kinds, whose id is above `id`.
     ///
     /// ```swift
     /// for message in try await directory.setAsideMessages() { try await directory.retry(message) }
     /// ```
     ///
-    /// - Throws: `ClusterError`, for example if no majority answers within `timeout`; `CancellationError`.
-    public func setAsideMessages(limit: Int = 1000, timeout: Duration = .seconds(10)) async throws -> [SetAsideMessage]
-    {
-        try await setAsideMessages(after: 0, limit: limit, timeout: timeout)
-    }
-
-    /// One page of the messages that were set aside: the oldest `limit` whose id is above `id`.
-    ///
     /// For the next page, pass the last id of this one. Each call reads all inboxes.
-    public func setAsideMessages(after id: UInt64, limit: Int = 1000, timeout: Duration = .seconds(10)) async throws
+    ///
+    /// - Throws: `ClusterError`, for example if no majority answers within `timeout`; `CancellationError`.
+    public func setAsideMessages(after id: UInt64 = 0, limit: Int = 1000, timeout: Duration = .seconds(10)) async throws
         -> [SetAsideMessage]
     {
         var page = Lowest<(kind: ClusterName, key: ClusterName, item: InboxItem)>(limit: limit) {
@@ -180,7 +169,6 @@ public struct DurableDirectory: Sendable {
     ///   - kind: ``DurableJob/kind``.
     ///   - timeout: how long to wait for a majority.
     /// - Returns: false if the job's outcome has left already, or if the job has never existed.
-    /// - Throws: also `ClusterError` with `incompatible` while servers of release 0.3.0 are members.
     @discardableResult
     public func retryJob(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Bool {
         try await intervene(.retry, inJob: key, of: kind, timeout: timeout)
@@ -195,13 +183,7 @@ public struct DurableDirectory: Sendable {
     package func intervene(_ intervention: JobIntervention, inJob key: String, of kind: String, timeout: Duration)
         async throws -> Bool
     {
-        let id = try ActorKey(job: key, of: kind)
-        let (storesJobsAsRecords, isOld) = try await read(timeout) {
-            ($0.map.version.storesJobsAsRecords, $0.state(of: id) != nil || $0.inbox(of: id) != nil)
-        }
-        if storesJobsAsRecords { return try await submit(.intervene(intervention, inJob: id), timeout) == .done }
-        guard isOld else { return false }
-        throw ClusterError(.incompatible, "not all servers are upgraded. Until then, ask one of release 0.3.0")
+        try await submit(.intervene(intervention, inJob: ActorKey(job: key, of: kind)), timeout) == .done
     }
 
     /// `body` runs on the applier, so it must not visit each key.

@@ -196,15 +196,9 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     /// }
     /// ```
     ///
-    /// It also cancels the jobs that earlier turns have started. Their outcomes still arrive.
-    public mutating func delete() { delete(keepingJobs: false) }
-
-    /// Like ``delete()``, but can let this actor's jobs continue. No later deletion cancels them.
-    ///
-    /// ```swift
-    /// turn.delete(keepingJobs: true)
-    /// ```
-    public mutating func delete(keepingJobs: Bool) {
+    /// It also cancels the jobs that earlier turns have started. Their outcomes still arrive. With `keepingJobs`, they
+    /// continue, and no later deletion cancels them.
+    public mutating func delete(keepingJobs: Bool = false) {
         isDeleted = true
         cancelsJobs = !keepingJobs
     }

@@ -12,7 +12,8 @@ extension DurableRepairs {
     /// Passes each state of a kind to `write`, as one line of JSON Lines without its line feed.
     ///
     /// The states are those of one moment within the call. Turns continue meanwhile, and nothing is written to the log.
-    /// Messages, timers, jobs and request ids are left out; ``ActorCluster/saveBackup(to:timeout:)`` has everything.
+    /// Messages, timers, jobs and request ids are left out. ``ActorCluster/saveBackup(to:isForced:timeout:)`` has
+    /// everything.
     ///
     /// A line is `{"key":"17","version":0,"revision":"9f…","cluster":"65…","state":{…}}`. If this server has no type
     /// whose JSON gives exactly the same state again, `state` is the stored form, and the line also has `kind`, and the
@@ -92,7 +93,7 @@ extension DurableRepairs {
         return page
     }
 
-    /// A page from a moment of its own, for the commands of releases up to 0.5.0. Any server continues after the key.
+    /// A page from a moment of its own. Any server continues after the key.
     package func exportPage(of kind: String, after key: String?, timeout: Duration) async throws -> ReportPage<String> {
         var export = try StateExport(ExportRequest(kind: kind), after: key, self, timeout: timeout)
         let rows = try await export.nextPage().rows

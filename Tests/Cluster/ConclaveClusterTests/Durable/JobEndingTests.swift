@@ -138,21 +138,16 @@ private struct Outage: Error {}
         #expect(world.attempts.last?.name == "hangs", "the end of a hung attempt lets the job continue")
     }
 
-    @Test(
-        "hangs on other servers use up no attempts",
-        .proves("job-12"),
-        arguments: testSize(quick: [(2, true), (3, false)], full: [(2, false), (2, true), (3, false), (3, true)])
-    )
-    func remoteHangs(servers: Int, countsEach: Bool) throws {
+    @Test("hangs on other servers use up no attempts", .proves("job-12"), arguments: [2, 3])
+    func remoteHangs(servers: Int) throws {
         let backoff = RestartBackoff(.milliseconds(200), upTo: .milliseconds(200))
-        var options = JobOptions(limit: 1, timeout: .seconds(1), attempts: 3, backoff: backoff)
-        options.countsEachHungAttempt = countsEach
+        let options = JobOptions(limit: 1, timeout: .seconds(1), attempts: 3, backoff: backoff)
         let world = try JobWorld(servers: servers, jobs: options) { job, attempt, cluster in
             if attempt.number == servers { return "whole" }
             return try await Self.hangs(job, attempt, cluster)
         }
         try world.start(["hangs"])
-        #expect(try world.outcomes(after: .seconds(10)).isEmpty == !countsEach)
+        #expect(try world.outcomes(after: .seconds(10)).isEmpty)
         #expect(try world.outcomes(after: .seconds(8)) == ["hangs": [.done("whole")]])
     }
 
@@ -174,17 +169,6 @@ private struct Outage: Error {}
         #expect(try world.outcomes(after: .seconds(10))["a"] == [.done("a")])
         let servers = world.attempts.filter { $0.name == "a" }.map(\.server)
         #expect(servers.count == 2 && Set(servers).count == (asksToWait ? 1 : 2))
-    }
-
-    @Test("an option lets each hung attempt take a slot", .proves("job-2"))
-    func eachHungAttempt() throws {
-        var options = JobOptions(limit: 2, timeout: .seconds(1))
-        options.countsEachHungAttempt = true
-        let world = try JobWorld(servers: 1, jobs: options, Self.hangs)
-        try world.start(["hangs"])
-        try world.simulation.advance(by: .seconds(8))
-        try world.start(["other"])
-        #expect(try world.outcomes().isEmpty)
     }
 
     @Test("a crash loop ends no job, and long suspects do not hold up short ones", .proves("job-10"))

@@ -38,19 +38,15 @@ public struct JobOptions: Sendable {
     /// Whether a value counts that work returns after a timeout, a stop or a stall has cancelled it; false by default.
     ///
     /// In a cancelled task, `for try await` ends without an error. So set this only if the work never returns early.
-    public var acceptsInterruptedValues = false
+    public var acceptsInterruptedValues: Bool
     /// Whether a job that is blamed for crashes ends as `crashed`, instead of pausing; false by default.
     ///
     /// Crashes with another cause can then end a healthy job.
-    public var endsBlamedJobs = false
-    /// Whether two hung attempts of one job take two slots of their server, instead of one; false by default.
-    ///
-    /// `limit` then bounds the tasks, but one job can block a server whose limit is 2. Attempts that hang on other
-    /// servers then do not hold a job back.
-    public var countsEachHungAttempt = false
+    public var endsBlamedJobs: Bool
 
     /// Makes options. `ActorCluster.run` checks them.
     public init(
+        rate: JobRate? = nil,
         limit: Int = 16,
         timeout: Duration = .seconds(30),
         checkpointRestartsTimeout: Bool = false,
@@ -58,8 +54,11 @@ public struct JobOptions: Sendable {
         pausesAfterLastAttempt: Bool = false,
         backoff: RestartBackoff = RestartBackoff(.seconds(1), upTo: .seconds(100)),
         stopGrace: Duration = .seconds(10),
-        stallGrace: Duration = .seconds(30)
+        stallGrace: Duration = .seconds(30),
+        acceptsInterruptedValues: Bool = false,
+        endsBlamedJobs: Bool = false
     ) {
+        self.rate = rate
         self.limit = limit
         self.timeout = timeout
         self.checkpointRestartsTimeout = checkpointRestartsTimeout
@@ -68,12 +67,8 @@ public struct JobOptions: Sendable {
         self.backoff = backoff
         self.stopGrace = stopGrace
         self.stallGrace = stallGrace
-    }
-
-    /// Makes options with a rate.
-    public init(rate: JobRate, limit: Int = 16, timeout: Duration = .seconds(30), attempts: Int? = nil) {
-        self.init(limit: limit, timeout: timeout, attempts: attempts)
-        self.rate = rate
+        self.acceptsInterruptedValues = acceptsInterruptedValues
+        self.endsBlamedJobs = endsBlamedJobs
     }
 
     func check() throws(ClusterError) {

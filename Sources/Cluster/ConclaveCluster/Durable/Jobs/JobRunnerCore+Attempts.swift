@@ -29,8 +29,7 @@ extension JobRunnerCore {
             }
             let hungElsewhere = work.record.history.hungOn.count { $0 != process.process }
             let wouldTakeLastSlot = hungElsewhere > 0 && slotsOfCluster <= 1
-            let mustWait = wouldTakeLastSlot || hungHere + hungElsewhere >= JobLimit.hungAttempts
-            guard options.countsEachHungAttempt || !mustWait else {
+            guard !wouldTakeLastSlot, hungHere + hungElsewhere < JobLimit.hungAttempts else {
                 let delay = min(options.backoff.maximum, .nanoseconds(times.longWait))
                 return report(.postponed(delay.microseconds), of: work)
             }

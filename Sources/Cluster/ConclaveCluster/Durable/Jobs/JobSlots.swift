@@ -3,20 +3,16 @@ import ConclaveClusterState
 /// Counts the attempts of one kind of job on one server against its limit. A pure value.
 struct JobSlots {
     private let limit: Int
-    private let countsEachWorker: Bool
     /// Includes the abandoned ones.
     private(set) var workers = 0
     /// How many abandoned workers each job has. Invariant: no count is 0.
     private(set) var abandoned: [ClusterName: Int] = [:]
     private var abandonedWorkers = 0
 
-    init(_ options: JobOptions) {
-        limit = options.limit
-        countsEachWorker = options.countsEachHungAttempt
-    }
+    init(_ options: JobOptions) { limit = options.limit }
 
     /// How many claims the table may grant.
-    var offered: Int { limit - (countsEachWorker ? abandonedWorkers : abandoned.count) }
+    var offered: Int { limit - abandoned.count }
 
     var hasCapacity: Bool { workers - abandonedWorkers < offered }
 

@@ -49,7 +49,7 @@ extension DurableDirectory {
         }
     }
 
-    /// The keys of ``keys(of:prefix:timeout:)``, in no order, but in little memory and in one pass.
+    /// The keys of ``keys(of:prefix:after:limit:timeout:)``, in no order, but in little memory and in one pass.
     ///
     /// `timeout` limits each wait for a majority, not the whole scan. ``DurableScan`` has the guarantees.
     public func scanKeys(of kind: String, prefix: String = "", timeout: Duration = .seconds(10)) -> DurableScan<String>

@@ -70,42 +70,17 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
     ///   - above: like `from`, but without that value.
     ///   - through: the highest value of the next field.
     ///   - below: like `through`, but without that value.
+    ///   - prefix: the bytes with which the text of the next field must begin.
     ///   - descending: whether the highest values come first.
     ///   - limit: 1 to 1,000 keys.
     ///   - after: the ``Page/end`` of the previous page, which had the same values and direction. It must lie within
     ///     the bounds.
+    ///   - skippingUnreadable: whether a state that this build cannot use goes to ``Page/unreadable``, and does not
+    ///     fail the call. A page may then have no entries although it has an ``Page/end``.
     ///   - awaitingSends: whether to wait first for the sends that turns have committed to this kind.
     ///   - timeout: of the whole call.
     /// - Returns: the page.
     /// - Throws: see ``DurableIndex``.
-    nonisolated(nonsending) public func find(
-        _ values: (any Encodable & Sendable)?...,
-        from: (any Encodable & Sendable)? = nil,
-        above: (any Encodable & Sendable)? = nil,
-        through: (any Encodable & Sendable)? = nil,
-        below: (any Encodable & Sendable)? = nil,
-        descending: Bool = false,
-        limit: Int = 100,
-        after: String? = nil,
-        awaitingSends: Bool = false,
-        timeout: Duration = .seconds(10)
-    ) async throws -> Page {
-        let query = query(values, [from, above, through, below], nil, awaitingSends, timeout)
-        return try await page(of: query, descending: descending, limit: limit, after: after)
-    }
-
-    /// Like the other `find`, but for a prefix of text, or past states that this build cannot use.
-    ///
-    /// ```swift
-    /// let page = try await byCustomer.find(prefix: "an", skippingUnreadable: true)
-    /// print(page.entries.map(\.key), page.unreadable)
-    /// ```
-    ///
-    /// With `prefix`, the text of the field after `values` must begin with its bytes.
-    ///
-    /// With `skippingUnreadable`, such a state goes to ``Page/unreadable`` and does not fail the call. A page may then
-    /// have no entries although it has an ``Page/end``.
-    @_disfavoredOverload
     nonisolated(nonsending) public func find(
         _ values: (any Encodable & Sendable)?...,
         from: (any Encodable & Sendable)? = nil,
@@ -165,20 +140,11 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
         above: (any Encodable & Sendable)? = nil,
         through: (any Encodable & Sendable)? = nil,
         below: (any Encodable & Sendable)? = nil,
+        prefix: String? = nil,
         awaitingSends: Bool = false,
         timeout: Duration = .seconds(10)
     ) async throws -> Int {
-        try await count(of: query(values, [from, above, through, below], nil, awaitingSends, timeout))
-    }
-
-    /// How many keys have `values` in the first fields, and text that begins with `prefix` in the next, at one moment.
-    public func count(
-        _ values: (any Encodable & Sendable)?...,
-        prefix: String,
-        awaitingSends: Bool = false,
-        timeout: Duration = .seconds(10)
-    ) async throws -> Int {
-        try await count(of: query(values, [], prefix, awaitingSends, timeout))
+        try await count(of: query(values, [from, above, through, below], prefix, awaitingSends, timeout))
     }
 
     /// The sum of one of the index's fields over the matches of the same `find`, at one moment.
