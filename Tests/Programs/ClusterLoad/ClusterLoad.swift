@@ -1,10 +1,10 @@
 // One server of an `ActorCluster`, for the scripts that measure or check such a cluster on real processes.
 //
-// It must also compile with release 0.2.0, because Scripts/scenarios/durable-upgrade builds it with that release.
+// It must also compile with the last release, because Scripts/scenarios/durable-upgrade builds it with that release.
 // It reads one command from each line of its input, and answers with one line of JSON.
 // Its log goes to standard error. The variable LOAD_WORKERS sets its number of workers, and LOAD_RETENTION the seconds
 // for which it keeps request ids. If LOAD_MACHINE is set, it is a `RaftNode` with a state machine of its own instead.
-// LOAD_ENCRYPTION sets the encryption of an `ActorCluster`. The manifest of 0.2.0 does not define HAS_ENCRYPTION.
+// LOAD_ENCRYPTION sets the encryption of an `ActorCluster`.
 
 import ConclaveCluster
 import Foundation
@@ -44,9 +44,7 @@ import Foundation
     }
 
     private static func encrypt(_ options: inout ActorClusterOptions, _ mode: String) throws {
-        #if HAS_ENCRYPTION
-            if let encryption = LinkEncryption(rawValue: mode) { return options.encryption = encryption }
-        #endif
+        if let encryption = LinkEncryption(rawValue: mode) { return options.encryption = encryption }
         throw Failure(description: "this build has no encryption '\(mode)'")
     }
 
@@ -105,11 +103,7 @@ import Foundation
 
     private func status() async -> Figures {
         let status = cluster.status
-        #if HAS_ENCRYPTION
-            let encrypted = status.members.count(where: \.isEncrypted)
-        #else
-            let encrypted = 0
-        #endif
+        let encrypted = status.members.count(where: \.isEncrypted)
         return [
             "encrypted": Double(encrypted),
             "ready": Double(status.members.count { $0.isActive && $0.isConnected }),

@@ -1,9 +1,8 @@
 // One server of an `ActorCluster`, for the scripts that measure or check jobs and watches on real processes.
 //
-// Its arguments and its protocol are those of ClusterLoad, which cannot have this code because it must compile with
-// release 0.2.0. This program must compile with release 0.3.0, because `Scripts/scenarios/job-hosts --upgrade`
-// builds it with that release. The variable LOAD_PAYMENTS has the IPv4 address and the port of the payment service.
-// LOAD_MEMORY_MIB sets the memory limit.
+// Its arguments and its protocol are those of ClusterLoad. It must also compile with the last release, because
+// `Scripts/scenarios/job-hosts --upgrade` builds it with that release. The variable LOAD_PAYMENTS has the IPv4 address
+// and the port of the payment service. LOAD_MEMORY_MIB sets the memory limit.
 
 import ConclaveCluster
 import Foundation
@@ -34,9 +33,7 @@ import Foundation
         if command.hasPrefix("fill-"), let thing = MemoryLoad.Thing(rawValue: String(command.dropFirst(5))) {
             return try await MemoryLoad(cluster: cluster).fill(with: thing)
         }
-        #if HAS_INSPECTOR
-            if let figures = try await rates.search(command, numbers) { return figures }
-        #endif
+        if let figures = try await rates.search(command, numbers) { return figures }
         switch (command, numbers.count) {
         case ("host-fillers", 0): return try await MemoryLoad(cluster: cluster).host()
         case ("status", 0):
