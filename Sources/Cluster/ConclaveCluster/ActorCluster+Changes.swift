@@ -10,8 +10,8 @@ extension ActorCluster {
     /// }
     /// ```
     ///
-    /// ``DurableChanges`` has the guarantees. From the first iteration of a kind on, the cluster records its deletions,
-    /// and cannot return to release 0.5.0. This server need not host the type.
+    /// ``DurableChanges`` has the guarantees. From the first iteration of a kind on, the cluster records its deletions.
+    /// This server need not host the type.
     ///
     /// - Parameters:
     ///   - type: the durable actors to follow.

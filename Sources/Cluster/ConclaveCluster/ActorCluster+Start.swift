@@ -133,9 +133,7 @@ private struct OpenedServer: Sendable {
         var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
         links.acceptsStrangers = true
         links.routes = actorRoutes
-        // A server of release 0.2.0 states no timing, and expects an answer within 3 s.
         links.peerTimeout = options.remote.peerTimeout
-        links.untimedPeerTimeout = .seconds(3)
         links.secret = options.secret
         links.oldSecret = options.oldSecret
         links.encryption = options.encryption

@@ -44,8 +44,6 @@ extension ActorCluster {
         do {
             let inbox = remote.inbox(at: address.server)
             return try await inbox.ask(timeout: timeout) { .isAlive(address, $0) } ? .alive : .ended
-        } catch is RemoteError {
-            return .alive  // release 0.2.0 does not know the question
         } catch {
             return .unknown
         }

@@ -60,8 +60,7 @@ public struct ActorClusterOptions: Sendable {
     /// Whether this server may get a vote; true by default. Only a server that joins can clear it.
     ///
     /// Clear it on servers that come and go, or are far away: they then never count toward a majority. They still hold
-    /// all data, and can own names, singletons and durable actors. The first such server becomes active only while all
-    /// members run, none of them release 0.2.0. That release cannot open the cluster's data afterwards.
+    /// all data, and can own names, singletons and durable actors.
     public var mayVote = true
     /// An open port to use instead of listening at this server's address; nil by default.
     ///
@@ -135,7 +134,7 @@ public struct ActorClusterOptions: Sendable {
     /// How long a durable actor keeps its last 64 request ids, at least ``requestIDRetention``.
     ///
     /// With nil, the default, they stay until the actor is deleted or the cluster is short of memory. Use the same
-    /// value on all servers. It takes effect when no server runs release 0.3.0.
+    /// value on all servers.
     public var requestIDLifetime: Duration?
 
     /// Observes this server's turns and jobs, for metrics and traces; nil by default.
@@ -320,8 +319,6 @@ public struct ActorClusterOptions: Sendable {
         raft.internals.warnsOfStateSize = false
         raft.internals.raisesIndexAfterRestore = false
         raft.internals.serviceError = { ClusterError(.stopped, "Raft has stopped (\($0)). Restart the program") }
-        // Jobs need the current version of the state machine, and a majority may found the cluster alone.
-        raft.internals.consensus.ignoresUnseenFounders = raft.isNewCluster
         raft.heartbeat = .nanoseconds(times.tick)
         raft.requestTimeout = lease
         raft.internals.consensus.memberLimit = ClusterState.serverLimit

@@ -130,10 +130,7 @@ final class GracefulStop: Sendable {
 
     /// Returns when no peer has a call in flight to the durable actors here, or sends another one.
     private func closeRoutersOfPeers() async {
-        do { try await durable.owner.ask(timeout: .never) { .announceShutdown($0) } } catch { return }
-        // A router of release 0.8.0 or before forgets the notice when its proxy of the service ends. If it had not
-        // applied the `leave` yet, it would link again while the association lasts, and send its waiting calls here.
-        parts.links.remote.withholdEnd(of: Packet.service)
+        try? await durable.owner.ask(timeout: .never) { .announceShutdown($0) }
     }
 
     // MARK: Connections

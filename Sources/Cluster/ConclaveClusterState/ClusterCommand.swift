@@ -11,7 +11,7 @@ package enum ClusterCommand: Hashable, Sendable {
     case suspend(epoch: UInt64)
     /// Ends a suspended membership. The proposer has waited until its lease is over.
     case evict(epoch: UInt64)
-    /// Tells of a graceful stop, beside a release that cannot read the notice. The durable actors move at once.
+    /// Tells of a graceful stop, if a peer's queue has no space for the notice. The durable actors move at once.
     case retire(epoch: UInt64)
     /// Ends a membership. Only its own process proposes this, after it has ended its actors.
     case leave(epoch: UInt64)

@@ -33,10 +33,8 @@ package struct LeaseTimes: Sendable {
     package var longWait: Nanoseconds { 15 * lease }
     /// 30 s: between two warnings of the same failure.
     package var warningInterval: Nanoseconds { 15 * lease }
-    /// 1 min: between two proposals of a command that a server of an older release holds back.
-    package var upgradeRetry: Nanoseconds { 30 * lease }
+    /// 1 min: between two proposals of a command that a limit or a member's version holds back.
+    package var refusalRetry: Nanoseconds { 30 * lease }
     /// 5 min: between two warnings of a lasting condition.
     package var reminder: Nanoseconds { 150 * lease }
-    /// 10 min: between two warnings of an unfinished upgrade.
-    package var upgradeReminder: Nanoseconds { 300 * lease }
 }

@@ -14,7 +14,7 @@ package struct RemoteAddress: Hashable, Codable, Sendable {
     /// Whether `offer` uses these credits too. It does not if a full mailbox must fail its actor.
     var offerWaits = false
 
-    /// Set in the export number of a mapped reference. Releases up to 0.3.0 never set it.
+    /// Set in the export number of a mapped reference.
     static let mappedBit: UInt64 = 1 << 48
 
     package var server: NodeID { NodeID(serverNumber) }

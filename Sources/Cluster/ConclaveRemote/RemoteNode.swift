@@ -65,11 +65,6 @@ package final class RemoteNode: Sendable {
         directory.exports.serve(directory.export(actor).export, as: service)
     }
 
-    /// The proxies that peers now have for this service end only with their association, even if its actor ends before.
-    package func withholdEnd(of service: UInt8) { directory.exports.forgetWatchers(of: UInt64(service)) }
-
-    package func stopServing(_ service: UInt8) { directory.exports.serve(nil, as: service) }
-
     /// The actor that `server` serves under this number. Ask again after each `associated` event.
     package func service<Message: Codable>(_ service: UInt8, at server: NodeID, of type: Message.Type)
         -> ActorRef<Message>

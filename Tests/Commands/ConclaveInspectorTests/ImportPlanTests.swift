@@ -68,6 +68,34 @@ struct ImportPlanTests {
         #expect(try world.export().allSatisfy { $0.contains(#""cluster":""#) })
     }
 
+    @Test("an import that was stored without a guard is known by its request id", arguments: [false, true])
+    func withoutGuards(hasEdit: Bool) throws {
+        try world.add(1)
+        let lines = try world.export() + (hasEdit ? [RepairWorld.line("b")] : [])
+        let repairs = try world.cluster().durableRepairs
+        var request = try Repair.Request("i", for: ["import", "till", "true"])
+        var part = ImportPart(kind: try ClusterName("till"), lines: 1..<UInt64(lines.count + 1), isLast: true)
+        if hasEdit {
+            let actor = try ActorKey(kind: "till", key: "a")
+            let state = try world.simulation.run { try await repairs.read(.seconds(5)) { $0.state(of: actor) } }
+            part.entries = [try .init(key: ClusterName("b"), line: UInt64(lines.count), state: #require(state))]
+        } else {
+            var progress = ImportProgress()
+            progress.content = lines.reduce(0) { ($0 &+ Array($1.utf8).revision).mixed }
+            request = progress.requestWithoutChanges(for: request)
+        }
+        let repair = Repair(request: request, change: .importPart(part), mayGrow: true)
+        #expect(try world.simulation.run { try await repairs.submit(repair, .seconds(5)).result } == .done)
+        try world.add(50)
+        func again(_ lines: [String]) throws -> String {
+            try world.refusal { _ in
+                try await repairs.importStates(lines, of: "till", replacing: true, requestID: "i").wasRepeated
+            }
+        }
+        #expect(try again(lines) == "no error, but true" && world.add(0) == 51)
+        #expect(try again([RepairWorld.line("c")]).contains("has used this request id"))
+    }
+
     @Test("a file without keys is imported with a warning", arguments: [[], ["", " "], [StateLine.bareEnd]])
     func emptyFile(lines: [String]) throws {
         let text = try replacing(lines)

@@ -61,7 +61,7 @@ public struct DurableWork: Sendable {
     /// ``DurableInstrument/currentTrace`` of the caller, or of the turn that has made the send, the timer or the job.
     ///
     /// A job's outcome has the trace of its job. A repeating timer has one only the first time. A send or a timer has
-    /// none if it was stored in a full cluster, or while servers of release 0.3.0 were members.
+    /// none if it was stored in a full cluster.
     public let trace: String?
     /// The kind of the actor that has started the job. Nil for a turn.
     public private(set) var starterKind: String?

@@ -28,8 +28,7 @@ package struct DurableOptions: Sendable {
     /// The maximum size of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes
 
-    /// The maximum size of an encoded job, and of the message for its outcome. A server of release 0.3.0 needs the rest
-    /// of a call.
+    /// The maximum size of an encoded job, and of the message for its outcome.
     var jobLimitBytes: Int { min(JobLimit.bytes, messageLimitBytes - 4096) }
 
     package mutating func changeHooks(_ change: (inout DurableHooks) -> Void) {

@@ -14,28 +14,18 @@ final class KindRegistry: Sendable {
     /// The counters for each kind of actor and of job.
     let counters = Guarded<(turns: [String: WorkCounter], attempts: [String: WorkCounter])>(([:], [:]))
     let failedCasts: FailedCastLog
-    private let replicaView: ReplicaView
 
     init(
         _ local: LocalServer,
-        _ replicaView: ReplicaView,
         _ options: DurableOptions,
         _ requestRetention: RequestRetention,
         _ errors: DeclaredErrors
     ) {
         failedCasts = FailedCastLog(local)
-        self.replicaView = replicaView
         self.options = options
         self.requestRetention = requestRetention
         self.errors = errors
     }
 
     func errors(of kind: ClusterName) -> DeclaredErrors { errorsOfKinds.withLock { $0[kind] } ?? errors }
-
-    /// The form in which a durable actor's error travels and is stored. Release 0.2.0 reads only its description.
-    func packDurable(_ error: any Error, of kind: ClusterName) -> RemoteError {
-        var packed = errors(of: kind).pack(error)
-        if packed.original != nil, !replicaView.content.shards.version.carriesOriginalErrors { packed.original = nil }
-        return packed
-    }
 }

@@ -13,13 +13,11 @@ final class OpenedState<Actor: DurableBehavior> {
     /// Whether `receiveReadOnly` has handled a message since the value was last encoded.
     @exclusivity(unchecked) private(set) var hasUncheckedReads = false
     private let actor: ActorKey
-    /// False while a server of release 0.2.0 may own this actor next.
-    private let areFieldsDeclared: Bool
 
     private static var version: UInt64 { UInt64(Actor.version) }
 
     /// - Parameter fieldsOfVersion: The fields that all builds of this version have recorded. State of a lower version
-    ///   loses only others. It is empty while servers of release 0.2.0 are members.
+    ///   loses only others.
     /// - Throws: `ClusterError`, with `incompatible` if this build must not use the state at all.
     init(
         _ stored: StoredState?,
@@ -29,7 +27,6 @@ final class OpenedState<Actor: DurableBehavior> {
         audit: FieldAudit? = nil
     ) throws {
         self.actor = actor
-        areFieldsDeclared = !fieldsOfVersion.isEmpty
         guard let stored else {
             let value = Actor()
             self.value = value
@@ -120,7 +117,7 @@ final class OpenedState<Actor: DurableBehavior> {
     func rewritten() throws -> StoredState {
         let stored: [UInt8]
         do {
-            stored = try form.stateBytes(for: baseline, notesDerivedFields: areFieldsDeclared)
+            stored = try form.stateBytes(for: baseline)
         } catch StoredForm<Actor>.Problem.undecodable(let error) {
             throw ClusterError(.invalid, "the new state of \(actor) cannot be decoded again: \(error)")
         } catch {
@@ -176,9 +173,8 @@ extension DurableBehavior {
 
 extension StoredForm where Value: DurableBehavior {
     /// Like `rewrite`. A type that lists all removed fields needs the note, or it would refuse its derived fields.
-    mutating func stateBytes(for bytes: [UInt8], notesDerivedFields: Bool) throws -> [UInt8] {
-        if Value.listsAllRemovedFields { return try rewrite(bytes, limit: .max, notesDerivedFields: true) }
-        return try rewrite(bytes, limit: DurableLimit.stateBytes, notesDerivedFields: notesDerivedFields)
+    mutating func stateBytes(for bytes: [UInt8]) throws -> [UInt8] {
+        try rewrite(bytes, limit: Value.listsAllRemovedFields ? .max : DurableLimit.stateBytes)
     }
 }
 

@@ -35,7 +35,7 @@ struct VersionRecord: Sendable {
     /// The active hosts of this version. While the scan is open, each of them works on it.
     var activeHosts: [MembershipEntry] { hosts.filter { $0.phase == .active && isMarked($0) } }
 
-    /// They have another version, or run a release without these marks, or have found no space for theirs.
+    /// They have another version, or have found no space for their marks.
     var unmarkedHosts: [MembershipEntry] { hosts.filter { !isMarked($0) } }
 
     private func isMarked(_ host: MembershipEntry) -> Bool { digests.contains(Self.mark(of: host.holder)) }

@@ -23,7 +23,7 @@ extension DurableDirectory {
         /// When a turn last changed the state, handled a stored message, or sent, started or cancelled something.
         ///
         /// A migration counts too. Turns that only read or that fail do not. Nil if the key has no state, or has had no
-        /// such turn since the last server of release 0.3.0 was upgraded.
+        /// such turn since its data had format 4, which lacks these times.
         public let lastTurn: Date?
         /// Why a turn last failed, even if later turns have succeeded.
         ///
@@ -105,7 +105,7 @@ extension DurableDirectory {
         public let starterKind: String
         /// The key of the durable actor that has started the job.
         public let starterKey: String
-        /// Nil for a job that release 0.3.0 still runs.
+        /// Nil for a job that still has data format 4.
         public let startedAt: Date?
         /// The attempts that have begun.
         public let attempts: Int

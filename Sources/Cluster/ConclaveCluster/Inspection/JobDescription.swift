@@ -3,10 +3,10 @@ import ConclaveCoding
 import ConclaveText
 import RaftCore
 
-// How jobs look to operators. Programs of release 0.3.0 read them as durable actors, so they keep that shape.
+// How jobs look to operators. A job has the shape of a durable actor.
 
 extension JobRecord {
-    /// The stored state as JSON. The names of release 0.3.0 must stay.
+    /// The stored state as JSON. Programs read these names.
     ///
     /// It has `jobJSON`, if given, in place of the stored form of the job.
     func json(job jobJSON: String? = nil, among runners: [ServerProcess], time: LogTime) -> String {

@@ -14,7 +14,7 @@ struct KeySituation: Sendable {
     let now: Microseconds
     /// See `KeyHistory.beganAt`.
     let historyBeganAt: Microseconds
-    /// A page of the jobs that the actor has started. Those that release 0.3.0 stores come first, with the number 0.
+    /// A page of the jobs that the actor has started. Those of data format 4 come first, with the number 0.
     private(set) var jobs: [JobRecord]
     private(set) var jobCount: Int
     private(set) var hasMoreJobs: Bool
@@ -37,7 +37,7 @@ struct KeySituation: Sendable {
         try addOldJobs(in: oldShards, isFirstPage: number == nil, jobLimit: jobLimit)
     }
 
-    /// Completes the page of jobs. Release 0.3.0 has no index of starters, so this reads all of its jobs.
+    /// Completes the page of jobs. Data format 4 has no index of starters, so this reads all of its jobs.
     mutating func addOldJobs(in oldShards: [KeyedParts], isFirstPage: Bool, jobLimit: Int) throws {
         var old = Lowest<JobRecord>(limit: jobLimit) { $0.job.id < $1.job.id }
         for shard in oldShards where !actor.kind.isKindOfJob {
@@ -88,7 +88,7 @@ struct KeySituation: Sendable {
         [inbox.setAside.sorted { $0.id < $1.id }[...], inbox.timers[...], inbox.mail].joined()
     }
 
-    /// `job`, or what release 0.3.0 stores in its place.
+    /// `job`, or what data format 4 has in its place.
     var anyJob: JobRecord? {
         job ?? (actor.kind.isKindOfJob ? OldJob.record(actor, state, inbox, number: 0, at: 0) : nil)
     }

@@ -26,7 +26,7 @@ enum NumericDates: Sendable {
 
     /// This server has written the JSON.
     case all
-    /// An export of release 0.4.0 has a number for each date that no text gives exactly.
+    /// An export of data format 5 has a number for each date that no text gives exactly.
     case withoutText
     /// A correction may leave a date as it was shown.
     case unedited(Set<Place>)

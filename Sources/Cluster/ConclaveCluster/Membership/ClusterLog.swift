@@ -142,7 +142,7 @@ struct ClusterLog {
 
     /// Stays silent for a lease, because the members may not have reported their versions yet.
     mutating func joinNotAdmitted(_ gap: VersionGap, at now: Nanoseconds) {
-        guard joinWarnings.allows(at: now, every: local.times.upgradeRetry, grace: local.times.lease) else { return }
+        guard joinWarnings.allows(at: now, every: local.times.refusalRetry, grace: local.times.lease) else { return }
         local.log(.warning, "this server has no vote, and cannot become active yet: \(gap)")
     }
 

@@ -7,7 +7,7 @@ import RaftCore
 /// The membership actor's part in graceful stops: the steps of its own server, and the answers to other servers.
 ///
 /// A server that stops *closes*: it tells its peers, whose routers then pause and report `drained`. That needs no
-/// commit, and its durable actors keep running. An older release cannot read that notice. Beside one, the server also
+/// commit, and its durable actors keep running. If the queue to a peer has no space for that notice, the server also
 /// commits `retire`, which pauses the routers too, but moves its durable actors at once.
 struct Handover {
     /// What `GracefulStop` asks for, in this order.
@@ -29,7 +29,8 @@ struct Handover {
     /// Nil until this server closes.
     private(set) var step: Step?
     private var reply: Reply<Void>?
-    private var olderPeers: [ServerProcess] = []
+    /// The peers whose queues had no space for the notice.
+    private var uninformed: [ServerProcess] = []
     /// The attempts to pass on the leadership.
     private var transfer = (count: 0, nextAt: Nanoseconds(0))
     /// The last epoch of this server that each server has drained.
@@ -46,20 +47,15 @@ struct Handover {
 
     var isLeaving: Bool { step.map { $0 >= .leave } ?? false }
 
-    var reachesOlderPeer: Bool { olderPeers.contains { localStatus.reaches($0.server, process: $0.process) } }
+    var reachesUninformedPeer: Bool { uninformed.contains { localStatus.reaches($0.server, process: $0.process) } }
 
     // MARK: Events
 
-    mutating func take(
-        _ step: Step,
-        _ reply: Reply<Void>,
-        _ singletons: Singletons,
-        _ context: borrowing MembershipContext
-    ) {
+    mutating func take(_ step: Step, _ reply: Reply<Void>, _ singletons: Singletons) {
         let isFirst = exchange(&self.step, with: step) == nil
         self.reply = reply
         // A wait that is given up at once may not have begun its step.
-        if isFirst { close(singletons, context) }
+        if isFirst { close(singletons) }
         switch step {
         case .close, .passLeadership: break
         case .endSingletons: singletons.tellHosts(.handOver)
@@ -70,37 +66,22 @@ struct Handover {
         }
     }
 
-    private func close(_ singletons: Singletons, _ context: borrowing MembershipContext) {
+    private mutating func close(_ singletons: Singletons) {
         recordClosing(local.own, epoch: localStatus.epoch ?? 0)
         singletons.tellHosts(.watch)
         for (server, process) in localStatus.shared.withLock({ $0.peers }).sorted(by: { $0.key < $1.key }) {
-            announce(to: ServerProcess(server: server, process: process), context)
+            announce(to: ServerProcess(server: server, process: process))
         }
     }
 
-    /// Does nothing unless this server has closed.
-    private func announce(to peer: ServerProcess, _ context: borrowing MembershipContext) {
+    /// Does nothing unless this server has closed. If the association has ended, the next one repeats the notice.
+    private mutating func announce(to peer: ServerProcess) {
         guard let own = localStatus.shared.withLock({ $0.closing[local.id] }) else { return }
-        let service = RemoteAddress(
-            server: peer.server,
-            process: peer.process,
-            export: UInt64(PeerMessage.closingService)
-        )
-        context.run { [inbox = links.remote.inbox(at: peer.server), server = local.id.rawValue] in
-            guard try await inbox.ask(timeout: .never, { .isAlive(service, $0) }) else { return false }
-            try await inbox.sendWhenRoom(.closing(server: server, process: own.process, epoch: own.epoch))
-            return true
-        } then: { result in
-            switch result {
-            // The log also reaches a peer whose queue is full.
-            case .success(false), .failure(AskError.mailboxFull), .failure(is RemoteError): .olderPeer(peer)
-            // The next association repeats the notice.
-            case .success(true), .failure: .check
-            }
+        let notice = PeerMessage.closing(server: local.id.rawValue, process: own.process, epoch: own.epoch)
+        if links.remote.inbox(at: peer.server).offer(notice) != nil, !uninformed.contains(peer) {
+            uninformed.append(peer)
         }
     }
-
-    mutating func recordOlder(_ peer: ServerProcess) { if !olderPeers.contains(peer) { olderPeers.append(peer) } }
 
     func recordClosing(_ process: ServerProcess, epoch: UInt64) {
         let earlier = localStatus.shared.withLock {
@@ -112,11 +93,11 @@ struct Handover {
     mutating func recordDrained(by server: NodeID, epoch: UInt64) { drainedBy[server] = epoch }
 
     /// - Parameter process: nil if the association has ended.
-    mutating func associationChanged(with server: NodeID, process: UInt64?, _ context: borrowing MembershipContext) {
+    mutating func associationChanged(with server: NodeID, process: UInt64?) {
         drainedFor[server] = nil
         guard let process else { return }
         localStatus.shared.withLock { if $0.closing[server]?.process != process { $0.closing[server] = nil } }
-        announce(to: ServerProcess(server: server, process: process), context)
+        announce(to: ServerProcess(server: server, process: process))
     }
 
     // MARK: After each batch

@@ -7,7 +7,6 @@ struct MigrationConditions: Sendable {
     let time: Microseconds
     private let kind: ClusterName
     private let version: UInt64
-    private let checksPlans: Bool
     /// The hosts that are not known to have this version or a higher one.
     private let doubtfulHosts: [MembershipEntry]
 
@@ -16,7 +15,6 @@ struct MigrationConditions: Sendable {
         self.version = version
         record = VersionRecord(of: kind, version: version, in: table.map, ownership)
         time = table.time.now
-        checksPlans = table.map.version.checksPlans
         let higher = table.map.kinds[kind]?.fields.filter { $0.key > version }.values.map(\.self) ?? []
         doubtfulHosts = record.unmarkedHosts.filter { host in
             !higher.contains { $0.contains(VersionRecord.mark(of: host.holder)) }
@@ -28,9 +26,6 @@ struct MigrationConditions: Sendable {
 
     /// Why the migration must not change a state. Nil if it may, unless `isScanRunning`.
     func obstacle(isForced: Bool) -> ClusterError? {
-        guard checksPlans else {
-            return ClusterError(.incompatible, "a server of release 0.4.0 or older is a member. Upgrade all servers")
-        }
         guard !record.digests.isEmpty, isScanRunning || !record.isScanOpen else {
             return ClusterError(.conflict, "no server hosts version \(version) of \(kind). Deploy that build first")
         }

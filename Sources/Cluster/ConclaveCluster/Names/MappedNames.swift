@@ -7,8 +7,7 @@ import ConclaveRemote
 /// The log keeps the address of a name's first mapping. This table has the latest mapping, and `find` asks for it.
 /// Each method releases a mapping outside the lock, because that can run a user's code.
 ///
-/// The log cannot get the latest address, because older releases could not read a command that changes it. The answer
-/// to `find` travels like any reference, so it equals the same mapping received in a message.
+/// The answer to `find` travels like any reference, so it equals the same mapping received in a message.
 final class MappedNames: Sendable {
     private struct Entry {
         let token: UInt64

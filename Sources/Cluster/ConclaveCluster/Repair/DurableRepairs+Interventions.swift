@@ -45,7 +45,7 @@ extension DurableRepairs {
             let isSettled = record.isFinished || (cancels ? record.isCancelled : record.claim != nil)
             if !isSettled { plan.add(action, record.job) }
         } else {
-            // It still has the format of release 0.3.0.
+            // It still has data format 4. The command converts it.
             plan.add(action, id.key)
         }
         plan.identify(request, record?.job.stored.bytes.revision ?? 0, UInt64(plan.steps.count))

@@ -15,8 +15,6 @@ extension DurableRepairs {
     /// Other messages that wait or were set aside stay, and may store the key again. The plan lists them. With a
     /// revision, the state must still have it. It needs no type.
     ///
-    /// While a server of release 0.4.0 is a member, the key gets the outcomes of its jobs, as after ``Turn/delete()``.
-    ///
     /// - Throws: see ``DurableRepairs``.
     @discardableResult
     public func delete(
@@ -61,28 +59,27 @@ extension DurableRepairs {
         async throws -> Receipt
     {
         let found = try await read(unlessDone: request, timeout) {
-            ($0.state(of: actor), $0.belongings(of: actor), $0.map.version.checksPlans)
+            ($0.state(of: actor), $0.belongings(of: actor))
         }
-        guard let (old, belongings, checksPlans) = found else { return Receipt(wasRepeated: true) }
+        guard let (old, belongings) = found else { return Receipt(wasRepeated: true) }
         guard old != nil || belongings.timers.contains(where: \.reason.isEmpty) else { throw Self.noState(actor) }
         guard revision == nil || revision == old?.bytes.revisionText else { throw Self.changed }
         var plan = Plan()
         plan.add(.removeKey, actor.key)
         for item in belongings.timers { plan.add(.removeTimer, item, of: actor.key) }
-        for job in belongings.jobs { plan.add(checksPlans ? .removeJob : .cancelJob, job) }
-        for item in belongings.outcomes { plan.add(checksPlans ? .removeMessage : .keepMessage, item, of: actor.key) }
+        for job in belongings.jobs { plan.add(.removeJob, job) }
+        for item in belongings.outcomes { plan.add(.removeMessage, item, of: actor.key) }
         for item in belongings.keptMessages { plan.add(.keepMessage, item, of: actor.key) }
         for job in belongings.keptJobs { plan.add(.keepJob, job) }
         let basis = belongings.basis.value
-        plan.identify(request, basis, old?.bytes.revision ?? 0, checksPlans ? 1 : 0)
+        plan.identify(request, basis, old?.bytes.revision ?? 0, 1)
         let receipt = Receipt(count: 1, plan: plan)
         guard try mayCommit(plan) else { return receipt }
         let oldJSON = await loggedJSON(of: old, actor.kind, timeout)
         log(request, "deletes \(actor), which has \(belongings.timers.count) timers", plan, of: actor, old: oldJSON)
-        // The table of release 0.4.0 has no revision for a missing state.
-        let takesAnyState = revision == nil && requiredPlanID == nil || old == nil && !checksPlans
+        let takesAnyState = revision == nil && requiredPlanID == nil
         let change = Repair.Change.delete(actor, revision: old?.bytes.revision ?? 0, isForced: takesAnyState)
-        let repair = Repair(request: request, change: change, planned: checksPlans ? .init(basis: basis) : nil)
+        let repair = Repair(request: request, change: change, planned: Repair.Guard(basis: basis))
         return try await commit(repair, as: receipt, timeout)
     }
 
@@ -116,15 +113,11 @@ extension DurableRepairs {
             if kind.isKindOfJob { old.add(job.stored.bytes, of: job.id.key) }
         }
         let basis = table.basis(ofRemoving: kind).value
-        let planned = table.map.version.checksPlans ? Repair.Guard(basis: basis) : nil
         plan.identify(request, basis)
         let receipt = Receipt(count: old.count, plan: plan)
         guard try mayCommit(plan) else { return receipt }
         log(request, "removes the kind \(kind) with \(old.count) keys", plan, kind: kind, old: old.json)
-        return try await commit(
-            Repair(request: request, change: .removeKind(kind), planned: planned),
-            as: receipt,
-            timeout
-        )
+        let repair = Repair(request: request, change: .removeKind(kind), planned: Repair.Guard(basis: basis))
+        return try await commit(repair, as: receipt, timeout)
     }
 }

@@ -206,6 +206,13 @@ extension DurableRepairs {
         let command = DurableCommand.repair(repair).encoded
         if DurableCommand.mayGrow(command) { try await dropDeletions(toAdd: command.count, timeout) }
         do {
+            // No server may host a kind yet, as before the first import.
+            if cluster.replica.view.content.shards.version.needsUpgrade {
+                _ = try await cluster.client.submit(
+                    DurableCommand.upkeep(version: .automatic).encoded,
+                    timeout: timeout
+                )
+            }
             let answer = try await cluster.client.submit(command, timeout: timeout)
             guard case .committed(let bytes) = answer else { throw UnreadableClusterData() }
             return try RepairAnswer(decoding: bytes)
@@ -280,7 +287,7 @@ extension [UInt8] {
 
 extension DurableTable {
     /// Names the cluster in an export: the microsecond at which its history began. A restore keeps it.
-    /// Nil while a server of release 0.3.0 is a member, because the history begins only after that.
+    /// Nil before table version 2, with which the history begins.
     var origin: String? { history.beganAt == 0 ? nil : String(history.beganAt.count, radix: 16) }
 
     /// The kind's states, by the index of their shard.

@@ -33,7 +33,7 @@ extension ActorCluster {
 /// | `invalid`, `limit` | the JSON or another argument cannot be used, or the cluster is full |
 /// | `notFound` | the key, the job or the kind does not exist, or this server has no type for it |
 /// | `conflict` | the value has changed since it was read, or it is in use |
-/// | `incompatible` | the state has a higher version or would lose a field, or a server of release 0.3.0 is a member |
+/// | `incompatible` | the state has a higher version or would lose a field |
 /// | `noMajority`, `timeout`, `stopped` | the cluster has not answered |
 ///
 /// A `timeout` limits each step of a call, of which there are up to four. See <doc:WhenSomethingGoesWrong>.
@@ -80,8 +80,6 @@ public struct DurableRepairs: Sendable {
     public var acceptsPartialExport = false
 
     let cluster: ActorCluster
-    /// Only tests clear it. An import then acts as it does beside servers of release 0.4.0.
-    var mayUseGuards = true
 
     // MARK: Durable actors
 
@@ -104,7 +102,7 @@ public struct DurableRepairs: Sendable {
     /// ```
     ///
     /// A message has the form `{"pay":{"_0":5,"to":"bob"}}`, where `_0` is a first payload without a label. Leave out
-    /// its replies. It also works while a server of release 0.3.0 is a member.
+    /// its replies.
     ///
     /// The plan has only the message, because the handler decides what changes. Another message with the same request
     /// id and key is refused.
@@ -271,7 +269,10 @@ extension DurableTable {
     fileprivate func job(_ id: ActorKey) throws -> JobRecord {
         if let record = jobs[id] { return record }
         guard state(of: id) == nil, inbox(of: id) == nil else {
-            throw ClusterError(.incompatible, "the job still has the format of release 0.3.0. Upgrade all servers")
+            throw ClusterError(
+                .incompatible,
+                "the job still has data format 4. Start a server that runs it, and try again"
+            )
         }
         throw ClusterError(.notFound, "this job does not exist. It may have ended")
     }

@@ -11,7 +11,7 @@ import ConclaveText
 ///
 /// A dry run, or the repetition of a finished import, stores only this and no states, under a separate request id.
 struct ImportProgress: Codable, Sendable {
-    /// Nothing is known about the lines before this one. It is above 1 only beside servers of release 0.4.0.
+    /// Nothing is known about the lines before this one. It is above 1 only if the table has no progress.
     var firstLine = 1
     var plan = DurableRepairs.Plan()
     var quota = FieldQuota()
@@ -25,7 +25,7 @@ struct ImportProgress: Codable, Sendable {
     var openExports = 0
     /// Whether a line has the key by which the table knows an earlier import with this request id.
     var hasEarlierKey = false
-    /// Optional, because the progress from a server of release 0.6.0 lacks it.
+    /// Optional, because a stored progress may lack it.
     var droppedFields: [String]?
 
     private static let droppedLimit = 100
@@ -47,6 +47,6 @@ struct ImportProgress: Codable, Sendable {
         return (try? [UInt8](encoder.encode(self))) ?? []
     }
 
-    /// Nil if the bytes are empty, or of a release with another form.
+    /// Nil if the bytes are empty, or have another form.
     static func decode(_ bytes: [UInt8]) -> Self? { try? JSONDecoder().decode(Self.self, from: Data(bytes)) }
 }

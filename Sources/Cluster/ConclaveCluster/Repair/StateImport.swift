@@ -94,18 +94,17 @@ package struct StateImport: Sendable {
         for text in texts where !text.isEmpty { progress.content = (progress.content &+ text.revision).mixed }
         try record(lines, of: part)
         let rows = lines.compactMap { line -> Row? in line.entry.map { ($0, line.revision, line.cluster) } }
-        let found = try await repairs.read(timeout) { [kind, request, repairs] table in
+        let found = try await repairs.read(timeout) { [kind, request] table in
             (
                 states: rows.map { table.state(of: ActorKey(kind: kind, key: $0.entry.key)) },
                 origin: table.origin,
-                earlier: table.repairs.earlier(request.id),
-                checksPlans: table.map.version.checksPlans && repairs.mayUseGuards
+                earlier: table.repairs.earlier(request.id)
             )
         }
         if let earlier = found.earlier {
             let keys = isLast ? Array(lineOfKey.keys) : rows.map(\.entry.key)
             if keys.contains(where: { $0.bytes.revision == earlier.file }) { progress.hasEarlierKey = true }
-            guard isLast else { return try await pass(nil, checksPlans: found.checksPlans) }
+            guard isLast else { return try await pass(nil) }
             // Only the whole file tells a repetition from another import.
             let isSame = earlier.request == request && earlier.file == progress.content
             guard isSame || progress.repeatsUnguarded(earlier.request, as: request) else { throw RepairAnswer.idTaken }
@@ -125,8 +124,8 @@ package struct StateImport: Sendable {
             if let state { replaced.append((state, row.entry)) }
         }
         try await planLosses(of: replaced, digest: digest(of: replacements))
-        guard isLast else { return try await pass(repairs.isDryRun ? nil : part, checksPlans: found.checksPlans) }
-        return try await commit(part, checksPlans: found.checksPlans)
+        guard isLast else { return try await pass(repairs.isDryRun ? nil : part) }
+        return try await commit(part)
     }
 
     // MARK: Planning
@@ -163,10 +162,10 @@ package struct StateImport: Sendable {
     // MARK: Committing
 
     /// Passes a part that is not the last to the table. Without a part, it passes only the progress.
-    private mutating func pass(_ states: ImportPart?, checksPlans: Bool) async throws -> DurableRepairs.Receipt {
+    private mutating func pass(_ states: ImportPart?) async throws -> DurableRepairs.Receipt {
         let receipt = DurableRepairs.Receipt(count: progress.keyCount)
         var part = states ?? ImportPart(kind: kind, lines: 1..<UInt64(nextLine))
-        if isShared, checksPlans { part.progress = progress.encoded }
+        if isShared { part.progress = progress.encoded }
         guard states != nil || !part.progress.isEmpty else { return receipt }
         let repair = Repair(request: states == nil ? notes : request, change: .importPart(part), mayGrow: states != nil)
         if !unfinished.contains(repair.request) { unfinished.append(repair.request) }
@@ -176,7 +175,7 @@ package struct StateImport: Sendable {
         return receipt
     }
 
-    private mutating func commit(_ part: ImportPart, checksPlans: Bool) async throws -> DurableRepairs.Receipt {
+    private mutating func commit(_ part: ImportPart) async throws -> DurableRepairs.Receipt {
         if progress.firstLine > 1 {
             let table = try await repairs.read(timeout) { $0 }
             progress.planUnknownLines(of: request, kind: kind, in: table)
@@ -193,7 +192,7 @@ package struct StateImport: Sendable {
             return receipt
         }
         var repair = Repair(request: request, change: .importPart(part), mayGrow: true)
-        if checksPlans, progress.firstLine == 1 {
+        if progress.firstLine == 1 {
             repair.planned = Repair.Guard(basis: progress.basis.value, content: progress.content)
         } else if plan.counts.isEmpty {
             await abandon()

@@ -5,7 +5,7 @@ import RaftCore
 /// What the servers tell each other outside the log.
 enum PeerMessage: Codable, RoutineMessage, Sendable {
     static let service: UInt8 = 0
-    /// A second number of the same service. Only a release that can read `closing` serves it.
+    /// A second number of the same service. A peer on the last release asks for it before it sends `closing`.
     static let closingService: UInt8 = 2
 
     case groups(server: UInt64, [GroupUpdate])
@@ -13,7 +13,7 @@ enum PeerMessage: Codable, RoutineMessage, Sendable {
     case drained(server: UInt64, epoch: UInt64)
     /// Asks about an actor of the receiving server.
     case isAlive(RemoteAddress, Reply<Bool>)
-    /// Asks about a name whose address `isMapped`, so releases up to 0.3.0 never get this. See `MappedNames`.
+    /// Asks about a name whose address `isMapped`. See `MappedNames`.
     case latestMapping(name: String, token: UInt64, Reply<AnyReference?>)
     /// This process stops. Routers must send no more to its singletons, and then report `drained` for this epoch.
     case closing(server: UInt64, process: UInt64, epoch: UInt64)

@@ -6,9 +6,6 @@ import RaftCore
 
 // What a simulation reads from a server between two of its steps. No other thread may run actors meanwhile.
 extension ActorCluster {
-    /// Makes the other servers take this one for a release that cannot read `PeerMessage.closing`.
-    package func passForOlderRelease() { remote.stopServing(PeerMessage.closingService) }
-
     /// What the durable actors and jobs wait for, according to this server's replica.
     package struct Agenda {
         /// Whether an attempt runs on this server, and its result can be committed.
@@ -100,10 +97,9 @@ package struct ReplicatedState: Equatable, Sendable {
 }
 
 extension DurableDirectory {
-    /// A number that changes whenever an owner of this key fails. Nil while the log does not order calls after sends.
-    package func lastFailure(of key: String, kind: String) async throws -> UInt64? {
+    /// A number that changes whenever an owner of this key fails.
+    package func lastFailure(of key: String, kind: String) async throws -> UInt64 {
         let shard = try ActorKey(kind: kind, key: key).shard
-        let map = try await read(.seconds(10)) { $0.map }
-        return map.version.ordersCallsAfterSends ? map[shard].suspectThrough : nil
+        return try await read(.seconds(10)) { $0.map[shard].suspectThrough }
     }
 }

@@ -8,7 +8,7 @@ import ConclaveSystem
 ///
 /// To add a command, raise `machineVersion` and put that number into the command's first byte. The version gate then
 /// holds the command back until every server can apply it.
-package struct ClusterMachine: StateMachine, CommandStamper {
+package struct ClusterMachine: StateMachine, CommandStamper, BaselineVersioned {
     private(set) var state = ClusterState()
     private(set) var durable = DurableTable()
     /// Belongs to one start of one server.
@@ -180,6 +180,8 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     }
 
     package static var machineVersion: Int { Int(StoredVersion.latest.rawValue) }
+
+    package static var baselineVersion: Int { Int(StoredVersion.v4.rawValue) }
 
     package static func requiredVersion(of command: ArraySlice<UInt8>) -> Int { Int(command.first ?? 0) }
 

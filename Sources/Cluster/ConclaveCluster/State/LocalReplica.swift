@@ -27,7 +27,7 @@ final class LocalReplica: Sendable {
 
     /// The command that a restored cluster must apply before it grants a token or adds a server. Nil afterwards.
     ///
-    /// Also nil in a cluster that release 0.2.0 has grown, whose members might not admit the command.
+    /// Also nil in a cluster that has grown without the command, which data format 3 lacks.
     var pendingRestore: ClusterCommand? {
         guard let restoreTime, view.content.ownership.restoreTime != restoreTime,
             raft.status.current.configuration.members == [local.id]

@@ -41,7 +41,7 @@ enum DurableCommandCode: UInt8, StoredCode {
     }
 }
 
-/// Begins a `CommitStep`. `StoredVersion.makeReadable` keeps newer steps from older servers.
+/// Begins a `CommitStep`.
 enum StepCode: UInt8, StoredCode {
     case save = 1
     case delete = 2

@@ -91,8 +91,8 @@ extension DurableTable {
 
     /// An estimate. A commit that ends with a deletion counts as freeing space.
     ///
-    /// It decides what a command does, so its sizes are part of the format, and are no `MemoryCost`. A job of release
-    /// 0.3.0 may add a little, for its status or its value.
+    /// It decides what a command does, so its sizes are part of the format, and are no `MemoryCost`. A job of table
+    /// version 1 may add a little, for its status or its value.
     func grows(_ commit: Commit) -> Bool {
         let overhead = 160
         let actor = commit.actor

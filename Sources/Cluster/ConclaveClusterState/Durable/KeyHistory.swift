@@ -1,7 +1,7 @@
 /// What operators can learn about the past of keys. A pure value, as a part of `DurableTable`.
 ///
-/// The time of a key's last turn is in its `StoredState`. Nothing is recorded while servers of release 0.3.0 are
-/// members, and no command's result depends on any of it.
+/// The time of a key's last turn is in its `StoredState`. Nothing is recorded before table
+/// version 2, and no command's result depends on any of it.
 ///
 /// A failed turn commits the text of its error, so a failed call to a key with state costs a write. Each shard keeps
 /// the last error of at most 64 keys.

@@ -42,7 +42,7 @@ package struct LogTime: Equatable, Sendable {
 
     /// The time of day that a timer waits for. Nil if it waits for a delay, or for the end of a pause.
     ///
-    /// Releases do not store which single timers have a date. All of theirs count as such, as they did there.
+    /// Table versions 0 and 1 do not store which single timers have a date. All of theirs count as such.
     package func date(of timer: InboxItem) -> Microseconds? {
         guard timer.interval == 0, timer.time == 0 else { return nil }
         return timer.date > 0 ? timer.date : timer.id <= undatedThrough ? timer.due : nil

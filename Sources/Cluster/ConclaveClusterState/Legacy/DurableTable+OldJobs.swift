@@ -1,4 +1,4 @@
-// The jobs of release 0.3.0 become records.
+// The jobs of table version 1 become records.
 extension DurableTable {
     /// Raises the table to `StoredVersion.v2`.
     mutating func upgrade() {
@@ -19,7 +19,7 @@ extension DurableTable {
         }
     }
 
-    /// Takes a message in the old form from a server that has not seen the upgrade yet.
+    /// Takes a message in the old form, which a log may have shortly after the upgrade.
     mutating func sendToOldJob(_ id: ActorKey, _ message: [UInt8], at now: Microseconds) {
         if OldJob.isCancellation(message) { return _ = intervene(.cancel, inJob: id, at: now) }
         var inbox = Inbox()

@@ -1,11 +1,11 @@
 import ConclaveCoding
 import RaftCore
 
-/// Jobs as release 0.3.0 stores them: each is a durable actor. See "Jobs of release 0.3.0" in Internals/Formats.md.
+/// Jobs as table version 1 stores them: each is a durable actor. See "Jobs of table version 1" in Internals/Formats.md.
 ///
-/// While a member runs that release, the start or cancellation of a job becomes a send to such an actor, which only the
-/// old servers run. After the upgrade, the first `upkeep` command takes the shards of those actors away from their
-/// owners. That command and the next ones convert the actors into records, about 2,000 at a time.
+/// There, the start or cancellation of a job is a send to such an actor. The first `upkeep` command takes the shards of
+/// those actors away from their owners. That command and the next ones convert the actors into records, about 2,000 at
+/// a time.
 package enum OldJob {
     private struct Order: Decodable {
         let starterKind: String
@@ -38,31 +38,6 @@ package enum OldJob {
         case cancelled
         case crashed
     }
-
-    // MARK: Writing, while servers of that release are members
-
-    static let cancelMessage = WireFormat.record(["cancel": WireFormat.record([:])])
-
-    static func startMessage(of job: StoredJob, by starter: ActorKey) -> [UInt8] {
-        func text(_ bytes: [UInt8]) -> [UInt8]? {
-            guard !bytes.isEmpty else { return nil }
-            let text = String(decoding: bytes, as: UTF8.self)
-            var encoded: [UInt8] = []
-            do {
-                try WireFormat.encode(text, into: &encoded, limit: DurableLimit.messageBytes, context: nil)
-            } catch {
-                return nil
-            }
-            return encoded
-        }
-        let order = WireFormat.record([
-            "job": job.bytes, "starterKind": text(starter.kind.bytes), "starterKey": text(starter.key.bytes),
-            "trace": text(job.trace),
-        ])
-        return WireFormat.record(["start": WireFormat.record(["_0": order])])
-    }
-
-    // MARK: Reading
 
     /// The record for the state and the inbox of such an actor. Nil if they hold no job, as after a late cancellation.
     ///

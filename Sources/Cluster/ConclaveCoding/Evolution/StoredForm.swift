@@ -191,11 +191,9 @@ package struct StoredForm<Value: Codable> {
 
     /// Returns the bytes to store for the encoding of a changed value. Throws a ``Problem``.
     ///
-    /// - Parameters:
-    ///   - limit: The writer's note and the retained values are left out if the result would be larger with them.
-    ///   - notesDerivedFields: If false, a value with fields that its type does not read gets no note. Release 0.2.0
-    ///     changes such a value only if the bytes have the size of its own.
-    package mutating func rewrite(_ bytes: [UInt8], limit: Int, notesDerivedFields: Bool) throws -> [UInt8] {
+    /// - Parameter limit: The writer's note and the retained values are left out if the result would be larger with
+    ///   them.
+    package mutating func rewrite(_ bytes: [UInt8], limit: Int) throws -> [UInt8] {
         let log = ReadLog(findsPairs: false)
         let isComplete = try Self.check(bytes, log)
         mayHoldObjects = log.hasObjects
@@ -218,14 +216,8 @@ package struct StoredForm<Value: Codable> {
             let unknown = next.unread.filter { paths.contains($0.path) }
             kept = unknown.isEmpty ? nil : Kept(scan: next, unknown: unknown, note: old.note)
             scan = next
-        } else if !notesDerivedFields && !scan.unread.isEmpty
-            && !scan.unread.contains(where: { $0.kind == .failed })
-        {
-            return bytes
         }
-        if notesDerivedFields, let retained,
-            let stored = add(retained, to: scan, note, limit: limit, mode: .retaining)
-        {
+        if let retained, let stored = add(retained, to: scan, note, limit: limit, mode: .retaining) {
             return stored
         }
         return note.attached(to: scan.bytes, limit: limit)

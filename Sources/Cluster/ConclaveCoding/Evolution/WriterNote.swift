@@ -6,8 +6,7 @@ import ConclaveCollections
 /// counts, so no decoder sees the note. Its value is bytes: C0 DE, then four bytes for each entry, lowest first.
 /// An entry is the upper 31 bits of a path, and a bit that says whether the field is `derived`.
 ///
-/// A retained field has two derived entries: its path, and its path with the step `Digest.record`. Releases up to 0.6.0
-/// know only the first, so they drop the field and refuse nothing.
+/// A retained field has two derived entries: its path, and its path with the step `Digest.record`.
 struct WriterNote {
     private static var magic: [UInt8] { [0xC0, 0xDE] }
     private static var mostEntries: Int { 1024 }

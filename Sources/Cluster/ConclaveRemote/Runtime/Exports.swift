@@ -86,7 +86,7 @@ final class Exports: Sendable {
         }
     }
 
-    func serve(_ export: UInt64?, as service: UInt8) { state.withLock { $0.services[UInt64(service)] = export } }
+    func serve(_ export: UInt64, as service: UInt8) { state.withLock { $0.services[UInt64(service)] = export } }
 
     /// Returns the actor's address. Calls `makeAddress` if it has none.
     func add(_ actor: ActorHandle, _ recipient: (any Recipient)?, isClaim: Bool, makeAddress: (UInt64) -> RemoteAddress)
@@ -135,11 +135,6 @@ final class Exports: Sendable {
             return exchange(&export.watchers, with: others + [(session, number)])
         }
         if replaced == nil { session.post(.down(export: number, .noProcess), .afterAll) }
-    }
-
-    func forgetWatchers(of number: UInt64) {
-        // The sessions are not released under the lock.
-        _ = state.withLock { state in state.find(number).map { exchange(&$0.watchers, with: []) } }
     }
 
     private func remove(_ number: UInt64, _ reason: ExitReason) {

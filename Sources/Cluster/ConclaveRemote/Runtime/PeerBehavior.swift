@@ -189,7 +189,6 @@ struct PeerBehavior: Behavior {
             reply.fail(error.unpacked(options.errors))
         case .dropped(let number, let error):
             error.unpacked(options.errors).failAsks { session.takeReply(number)?.release() }
-        case .cancel(FrameRecord.takesEncodedErrors): session.state.withLock { $0.takesEncodedErrors = true }
         case .cancel(let number): session.expire(number)
         case .watch(let export): peer.directory.exports.watch(export, for: session)
         case .release(let export, let weight): peer.directory.exports.release(export, weight: weight)

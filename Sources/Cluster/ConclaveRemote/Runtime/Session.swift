@@ -23,8 +23,6 @@ final class Session: Sendable {
         /// The peer's actor will look at the queue without being told.
         var isFlushDue = false
         var messagesSent = 0
-        /// See `FrameRecord.takesEncodedErrors`.
-        var takesEncodedErrors = false
         var blockedSenders = BlockedSenders()
         /// How often the session has tried to queue a waiting sender's message.
         var waitersTried = 0

@@ -1,6 +1,6 @@
 import Conclave
 
-/// What follows the address of a mapped reference in a value. Releases up to 0.3.0 do not read that far.
+/// What follows the address of a mapped reference in a value.
 struct AddressSuffix {
     /// See `Weight`.
     var weight: UInt64 = 0

@@ -47,11 +47,11 @@ enum FrameRecord {
     case link(UInt64, from: RemoteAddress, export: UInt64)
     case unlink(UInt64)
     case exit(link: UInt64, ExitReason)
-    /// Returns the `Weight` of a mapped reference. Releases up to 0.3.0 issue no weight, so they never get this record.
+    /// Returns the `Weight` of a mapped reference.
     case release(export: UInt64, weight: UInt64)
 
-    /// A `cancel` with this number says that its sender reads an `EncodedError`. Release 0.2.0 ignores it, because no
-    /// reply has the number. It is the first record of an association, so it precedes each ask and watch.
+    /// A `cancel` with this number says that its sender reads an `EncodedError`. A peer on the last release sends none
+    /// without it. No reply has the number. It is the first record of an association, so it precedes each ask.
     static let takesEncodedErrors = UInt64.max
 
     fileprivate enum Tag: UInt8 {

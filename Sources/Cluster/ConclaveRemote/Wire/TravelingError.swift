@@ -50,12 +50,7 @@ extension AskError {
 
 extension Session {
     /// The form in which an error travels to this peer. Runs the error's own code, so the caller must hold no lock.
-    func pack(_ error: any Error) -> RemoteError {
-        if state.withLock({ $0.takesEncodedErrors }) { return directory.options.errors.pack(error) }
-        var packed = RemoteError(error)
-        packed.original = nil
-        return packed
-    }
+    func pack(_ error: any Error) -> RemoteError { directory.options.errors.pack(error) }
 }
 
 private enum ReasonTag: UInt8 { case normal, shutdown, failed, killed, noProcess, noConnection, failedWithOriginal }

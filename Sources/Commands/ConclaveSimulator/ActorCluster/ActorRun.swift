@@ -85,7 +85,6 @@ private final class ActorLoad<Workload: ActorWorkload>: RunLoad, @unchecked Send
 
     /// The plan's time stands still during bursts and checks.
     func work(before step: FaultPlan.Step, gap: Duration) async {
-        if now < Workload.startUpTime { await pass(Workload.startUpTime - now) }
         await work(for: gap)
         // The load around a fault stays the same when shrinking leaves out earlier faults.
         random = SimulationRandom(seed: seed ^ UInt64(step.time / .milliseconds(1)))

@@ -10,8 +10,6 @@ protocol ActorWorkload: SeededWorkload {
 
     /// The weights of the faults that only this workload would notice.
     static var ownFaults: [FaultKind: Int] { get }
-    /// How long a new cluster runs without load and faults.
-    static var startUpTime: Duration { get }
 
     init(_ runState: RunState)
     func configure(_ options: inout ActorClusterOptions)

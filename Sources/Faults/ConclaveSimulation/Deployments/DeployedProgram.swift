@@ -12,8 +12,6 @@ struct DeployedProgram: Sendable {
         let mailbox: Mailbox
         /// The wait for jobs gives other messages time, and so can hide their loss.
         let hasJobs: Bool
-        /// The servers that their peers take for release 0.8.0.
-        let oldServers: Set<NodeID>
     }
 
     struct Journal: DurableBehavior {
@@ -100,7 +98,6 @@ struct DeployedProgram: Sendable {
     init(_ cluster: ActorCluster, _ settings: Settings, _ bookings: Bookings) async throws {
         let server = cluster.id
         bookings.recordStart(of: server)
-        if settings.oldServers.contains(server) { cluster.passForOlderRelease() }
         cluster.system.onLog { if $0.text.contains("the lease has ended") { bookings.recordLostLease(of: server) } }
         cluster.system.onEvent { event in
             guard case .deadLetter(let letter) = event else { return }

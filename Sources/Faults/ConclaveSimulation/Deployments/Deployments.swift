@@ -28,15 +28,11 @@ struct Deployments: Sendable {
         self.simulation = simulation
         self.options = options
         var random = simulation.makeRandom()
-        let ids = (1...options.nodes).map { NodeID(UInt64($0)) }
-        let isUpgrade = Int.random(in: 0..<4, using: &random) == 0
         let settings = DeployedProgram.Settings(
             pace: .milliseconds(10 * Int.random(in: 0...2, using: &random)),
             mailbox: Bool.random(using: &random) ? .unbounded : .bounded(8, overflow: .suspendSender),
-            hasJobs: Int.random(in: 0..<3, using: &random) > 0,
-            oldServers: Set(ids.filter { _ in isUpgrade && Bool.random(using: &random) })
+            hasJobs: Int.random(in: 0..<3, using: &random) > 0
         )
-        if !settings.oldServers.isEmpty { counts["beside-older-release"] = 1 }
         self.random = random
         servers = try SimulatedActorCluster(simulation, servers: options.nodes) { [bookings] in
             try await DeployedProgram($0, settings, bookings)
@@ -48,7 +44,6 @@ struct Deployments: Sendable {
     /// The trace of a failure is the story.
     func run() throws(RaftRunFailure) -> RaftRunReport {
         if options.tellsStory || options.traceCapacity > 0 { story.begin() }
-        for name in counts.keys { story.tell("procedure: \(name)") }
         defer {
             // The running actors refer to the simulation.
             for id in servers.servers { servers.kill(id) }

@@ -116,18 +116,6 @@ distributed actor Kiosk {
         #expect(sender.unpack(sender.pack(RemoteJam())) is RemoteError)
     }
 
-    @Test("a peer that has not asked for declared errors gets the records of release 0.2.0", .proves("remote-3"))
-    func olderPeer() throws {
-        var options = RemoteOptions()
-        options.errors.add(ShopError.self, as: "shop")
-        try RemoteWorld.run(options: options) { world in
-            world.node(2).directory.peers[0].session?.state.withLock { $0.takesEncodedErrors = false }
-            let stall = world.view(try world.system(2).spawn { Stall() })
-            let error = await remoteError { _ = try await stall.ask { .refuse($0) } }
-            #expect(error?.typeName == "ShopError" && error?.original == nil)
-        }
-    }
-
     @Test("a type or a name that is declared twice, and an empty name, are refused")
     func mistakes() {
         let changes: [(inout ActorClusterOptions) -> Void] = [

@@ -110,7 +110,7 @@ import Testing
             )
             var writer = StoredForm<State<Wide>>()
             let valid = try Coding.encode(wide)
-            var bytes = try writer.rewrite(valid, limit: .max, notesDerivedFields: true)
+            var bytes = try writer.rewrite(valid, limit: .max)
             for _ in 0..<Int.random(in: 1...2, using: &random) {
                 bytes[Int.random(in: bytes.indices, using: &random)] = bytes.randomElement(using: &random) ?? 0
             }
@@ -120,7 +120,7 @@ import Testing
             guard var state = try? form.open(bytes, defaults: { valid }, mayDrop: { _ in false }) else { continue }
             state.count = 7
             state.list.reverse()
-            guard let next = try? form.rewrite(Coding.encode(state), limit: .max, notesDerivedFields: true) else {
+            guard let next = try? form.rewrite(Coding.encode(state), limit: .max) else {
                 continue
             }
             #expect(try Coding.decode(State<Item>.self, next).count == 7)

@@ -91,7 +91,7 @@ import Testing
         #expect(dues() == [date - 60_000_000] && log.machine.durable.upkeepAt == nil)
     }
 
-    @Test("of the timers of release 0.3.0, only the single ones follow the time of day")
+    @Test("of the timers of table version 1, only the single ones follow the time of day")
     func oldTimers() throws {
         var log = try JobMachine(hasJobRecords: false)
         let name = try ClusterName("t")

@@ -119,12 +119,4 @@ private let failsOnce: JobWorld.Work = { job, attempt, _ in
         try world.start(["a"])
         #expect(try world.outcomes() == ["a": [.done("a")]] && world.attempts.count == 1)
     }
-
-    @Test("calls for a server of release 0.2.0 have no traces")
-    func beforeUpgrade() throws {
-        let sender = ServerProcess(server: NodeID(1), process: 1)
-        let actor = try ActorKey(kind: "k", key: "a")
-        let call = Call(for: actor, request: nil, message: [], expiresAt: .max, from: sender, number: 1, trace: "t")
-        #expect(Packet.calls([(call, 1)]).encoded(from: sender, to: 2)[0][1] == 1)
-    }
 }

@@ -210,11 +210,9 @@ import Testing
         let outcomes: [(number: UInt64, outcome: CallOutcome)] = [
             (1, .done([.value([1]), .none])), (2, .failed(.stopped)),
         ]
-        let packets =
-            [Packet.calls([call]), .outcomes(outcomes), .slowKeys([call.call.actor])].flatMap {
-                $0.encoded(from: sender, to: 1)
-            }
-            + Packet.calls([call]).encoded(from: sender, to: 1, at: Self.time)
+        let packets = [Packet.calls([call]), .outcomes(outcomes)].flatMap {
+            $0.encoded(from: sender, to: 1, at: Self.time)
+        }
         let value = try encodeDurable(["a": [1.5, .nan], "b": []])
         for round in 0..<500 {
             var machine = start
@@ -311,7 +309,7 @@ import Testing
         let sender = ServerProcess(server: NodeID(1), process: 1)
         let sizes = [40_000, 10, 20_000, 20_001, 30]
         let calls = try sizes.map { try call(Array(repeating: 1, count: $0), from: sender) }
-        let found = try Packet.calls(calls).encoded(from: sender, to: 1).map { bytes -> [Int] in
+        let found = try Packet.calls(calls).encoded(from: sender, to: 1, at: Self.time).map { bytes -> [Int] in
             guard case .calls(let calls)? = try Packet.decode(bytes, for: 1, at: Self.time)?.0 else { return [] }
             return calls.map(\.call.message.count)
         }

@@ -51,7 +51,6 @@ private struct Rig {
                     let result = try refusal(batch).map(Result.failure) ?? .success(log.apply(.jobs(batch)))
                     core.proposed(batch.sequence, result, at: time.nanoseconds)
                 case .log(.valuesWait): warnings.append("space")
-                case .log(.rateNeedsUpgrade): warnings.append("upgrade")
                 default: break
                 }
             }
@@ -84,19 +83,16 @@ private struct Rig {
         #expect(running.count { $0.failures > 0 } == 6)
     }
 
-    @Test("beside release 0.4.0 jobs run unless they have a rate, and outlast the upgrade", arguments: [false, true])
-    func mixedCluster(hasRate: Bool) throws {
+    @Test("the jobs of an older table wait for its upgrade, and then run", arguments: [false, true])
+    func olderTable(hasRate: Bool) throws {
         var rig = try Rig(
             hasRate ? JobOptions(rate: JobRate(10, per: .seconds(1))) : JobOptions(),
             jobBytes: [1, 1],
             version: .v2
         )
         try rig.run()
-        for token in rig.tokens { rig.core.ended(token, .threw(ClusterError.noMajority)) }
-        try rig.run()
-        #expect(rig.tokens.count == (hasRate ? 0 : 2) && rig.warnings == (hasRate ? ["upgrade"] : []))
+        #expect(rig.tokens.isEmpty)
         #expect(rig.log.snapshot.first == 4 && rig.log.commands.allSatisfy { $0[0] <= 2 })
-        #expect(try rig.log.jobs[JobMachine.id("0")]?.history == JobHistory())
         try rig.log.apply(.upkeep(version: .v3))
         try rig.run()
         #expect(rig.log.snapshot.first == 5 && rig.log.jobs.kinds.values.flatMap(\.running.values) == [2])

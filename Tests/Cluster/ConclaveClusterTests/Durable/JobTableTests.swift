@@ -275,15 +275,9 @@ struct JobMachine {
     func space() throws {
         let runner = ServerProcess(server: NodeID(1), process: 1)
         var outbox = JobOutbox(try ClusterName(JobMachine.kind), runner, LeaseTimes(lease: 2_000_000_000))
-        outbox.follow(
-            JobUpdate(
-                try ClusterName(JobMachine.kind),
-                runner,
-                keys: nil,
-                try JobMachine().machine.durable,
-                Ownership()
-            )
-        )
+        var log = try JobMachine()
+        try log.apply(.upkeep(version: .automatic))
+        outbox.follow(JobUpdate(try ClusterName(JobMachine.kind), runner, keys: nil, log.machine.durable, Ownership()))
         let large = [UInt8](repeating: 0, count: 5000)
         let key = try ClusterName("a")
         outbox.add(JobReport(key: key, token: 1, result: .outcome(large)))

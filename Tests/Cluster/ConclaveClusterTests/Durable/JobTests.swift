@@ -302,14 +302,14 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(world.attempts.count == 13)
     }
 
-    @Test("the memory limit allows a job of release 0.3.0 4 KiB, as that release does")
+    @Test("the memory limit allows a job of table version 1 another 4 KiB")
     func memoryLimit() throws {
         var table = DurableTable()
         func grows(_ kind: String, _ steps: [CommitStep] = [.save(StoredState(version: 0, bytes: [1]))]) throws -> Bool
         {
             try table.grows(Commit(actor: ActorKey(kind: kind, key: "a"), epoch: 1, steps: steps))
         }
-        #expect(try grows("conclave.job/errand"), "as in release 0.2.0")
+        #expect(try grows("conclave.job/errand"), "in table version 0")
         table.map.version = .v1
         #expect(try !grows("conclave.job/errand") && grows(Errands.kind))
         let starter = try ActorKey(kind: Errands.kind, key: "s")

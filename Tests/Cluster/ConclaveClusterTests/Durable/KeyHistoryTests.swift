@@ -40,12 +40,11 @@ import Testing
         try expectSameAfterSnapshot(log)
     }
 
-    @Test("nothing is recorded while servers of 0.3.0 are members", .proves("durable-25"))
+    @Test("nothing is recorded before table version 2", .proves("durable-25"))
     func upgrade() throws {
         var log = try JobMachine(hasJobRecords: false)
         for key in ["a", "b"] { try log.commit(key, [Self.save, .consume(9)]) }
         #expect(try turnAt("a", log) == 0 && log.machine.durable.history.beganAt == 0)
-        #expect(try CommitStep.recordError([1]).withOldJobs(of: ActorKey(kind: "k", key: "a")) == nil)
         log.now += 5
         try log.apply(.upkeep())
         log.now += 5

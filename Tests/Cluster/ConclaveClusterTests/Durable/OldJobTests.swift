@@ -4,7 +4,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-/// The types with which release 0.3.0 stores a job.
+/// The types with which table version 1 stores a job.
 private enum Old {
     struct Order: Codable {
         var job = Errand(name: "a")
@@ -55,19 +55,7 @@ private enum Old {
 
     private func record(_ key: String) throws -> JobRecord { try #require(log.jobs[JobMachine.id(key)]) }
 
-    @Test("while servers of 0.3.0 run, a turn starts and cancels jobs in their form", arguments: [nil, "t"])
-    func writing(trace: String?) throws {
-        let bytes = try encodeDurable(Errand(name: "a"))
-        let job = StoredJob(try JobMachine.id("a"), bytes: bytes, trace: Array((trace ?? "").utf8), cancellation: [1])
-        let starter = try ActorKey(kind: "k", key: "s")
-        let steps = [CommitStep.cancelOwnJobs, .startJob(job), .cancelJob(job.id)].compactMap {
-            $0.withOldJobs(of: starter)
-        }
-        let messages = try [Old.Message.start(Old.Order(trace: trace)), .cancel].map { try encodeDurable($0) }
-        #expect(steps == messages.map { .send(job.id, $0) })
-    }
-
-    @Test("a key shows the jobs that release 0.3.0 stores for it")
+    @Test("a key shows the jobs that table version 1 stores for it")
     mutating func situation() throws {
         try store("unstarted", nil, .start(Old.Order()))
         try store("delayed", Old.Status(attempts: 3, failures: 2, notBefore: 9_000_000, lastError: "down"))

@@ -217,15 +217,12 @@ private struct StampedLine: Codable {
         #expect(declaredFields(of: Small.self) == paths)
     }
 
-    @Test("the writer's note is invisible to a decoder, and never locks out release 0.2.0")
+    @Test("the writer's note is invisible to a decoder")
     func note() throws {
         let stored = try store(ColouredLine(name: "a"))
         #expect(stored.bytes != (try Coding.encode(Holding(value: ColouredLine(name: "a")))))
         #expect(try Coding.unread(Holding<ColouredLine>.self, stored.bytes).isEmpty)
         #expect(try WireFormat.json(stored.bytes) { $0 } == "{count:0,value:{name:a}}")
-        let state = try open(nil, as: Holding<StampedLine>.self, fields: [])
-        state.value.value = StampedLine(name: "a")
-        #expect(try state.save()?.bytes.count == Coding.encode(state.value).count)
     }
 
     @Test("the digest of a case covers nested cases, but no other arguments")

@@ -115,23 +115,34 @@ import Testing
         }
     }
 
-    @Test("while a member lacks the latest stored version, the upkeep continues")
-    func olderMember() throws {
-        let core = try OwnerRig(seed: 1).core
-        var view = core.owned.view
-        view.content.shards.version = .v2
-        var upkeep = Upkeep(core.settings)
-        var versions: [StoredVersion] = []
-        for tick: UInt64 in 0..<15 {
-            let time = OwnerTime(now: tick * core.settings.times.tick)
+    @Test("a server offers no kind until the table is upgraded", arguments: [StoredVersion.v0, .v1, .v2])
+    func olderTable(version: StoredVersion) throws {
+        let rig = try OwnerRig(seed: 1)
+        var view = rig.core.owned.view
+        view.content.shards = ShardMap()
+        view.content.shards.version = version
+        var core = OwnerCore(rig.core.settings)
+        core.host(rig.keys[0].kind, try #require(rig.core.kinds[rig.keys[0].kind]))
+        var seen: [String] = []
+        func follow(tick: UInt64) {
+            let now = tick * core.settings.times.tick
             var effects: [OwnerEffect] = []
-            upkeep.follow(view, at: time, &effects)
-            guard case .upkeep(.upkeep(_, _, let version))? = effects.first else { continue }
-            versions.append(version)
-            let gap = VersionGap(member: NodeID(2), needed: 3, found: 2)
-            upkeep.proposed(version == .v2 ? .success(.done) : .failure(.notAdmitted(gap)), at: time.now)
+            core.follow(view, at: OwnerTime(now: now))
+            core.takeEffects(into: &effects)
+            for effect in effects {
+                switch effect {
+                case .upkeep(.upkeep(_, _, .automatic)):
+                    core.upkept(.failure(.notAdmitted(VersionGap(member: NodeID(2), needed: 3, found: nil))), at: now)
+                case .log(.warning, _, _): seen.append("warning")
+                default: seen.append("\(effect)".hasPrefix("offer") ? "offer" : "\(effect)")
+                }
+            }
         }
-        #expect(versions == [.v3, .v2, .v3])
+        for tick: UInt64 in 1...100 { follow(tick: tick) }
+        #expect(seen == ["warning"])
+        view.content.shards.version = .automatic
+        follow(tick: 101)
+        #expect(seen == ["warning", "offer"])
     }
 
     private func causeEvent(in rig: OwnerRig) {

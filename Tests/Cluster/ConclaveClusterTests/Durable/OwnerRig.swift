@@ -237,7 +237,7 @@ final class OwnerRig {
             afterReplication { [unowned self] in $0.checked(check.number, check.results(in: $1), at: time.now) }
         case .offer(let kind, let epoch, let fields):
             let answer = try apply(.host(kind, memberEpoch: epoch, fields))
-            core.offered(kind, memberEpoch: epoch, .success(answer), at: time.now)
+            core.offered(kind, memberEpoch: epoch, .success(answer))
         case .upkeep(let command): core.upkept(.success(try apply(command)), at: time.now)
         default: Issue.record("\(effect) does not wait")
         }

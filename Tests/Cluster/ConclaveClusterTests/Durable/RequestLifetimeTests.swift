@@ -49,7 +49,7 @@ import Testing
         #expect(clusterFailure { try options.raftOptions() } == .invalid)
     }
 
-    @Test("the lifetime begins when no member runs release 0.3.0")
+    @Test("the lifetime begins with table version 2")
     func upgrade() throws {
         var log = try JobMachine(hasJobRecords: false, requestIDLifetime: .seconds(1000))
         try log.commit("a", [Self.save, remember("1")])

@@ -147,15 +147,15 @@ import Testing
         #expect(try voters(world.cluster(first.id)) == [first.id])
     }
 
-    @Test("a server without a vote waits until all members have reported their versions")
-    func waitsForVersions() throws {
+    @Test("a server without a vote becomes active while a member is down")
+    func memberIsDown() throws {
         let world = try CounterCluster()
         let first = try world.cluster(NodeID(1))
         let guest = try world.servers.startJoiningServer(mayVote: false)
         world.servers.kill(NodeID(3))
         try world.simulation.advance(by: .seconds(3))
         try world.simulation.run { try await first.add(guest.id, at: guest.address) }
-        try world.wait(.seconds(5)) { world.ledger.now.lines.contains { $0.hasPrefix("n4: this server has no vote") } }
+        try world.wait(.seconds(5)) { first.status.members.contains { $0.id == guest.id && $0.isActive } }
         try world.servers.restart(NodeID(3))
         try world.wait(.seconds(5)) { world.isSettled }
         #expect(voters(first).count == 3)

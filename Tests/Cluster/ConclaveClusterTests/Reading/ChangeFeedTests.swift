@@ -181,7 +181,7 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
         }
     }
 
-    @Test("a reader of an unknown kind begins no feed", .proves("feed-5"))
+    @Test("a reader of an unknown kind begins no feed")
     func unknownKind() throws {
         let world = try DurableWorld(servers: 1)
         try world.ask("a", .append(1))
@@ -194,20 +194,15 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
         }
     }
 
-    @Test("the first reader fails while a member has not reported that it knows feeds", .proves("feed-5"))
+    @Test("the first reader of a kind needs only a majority", .proves("feed-1"))
     func absentMember() throws {
         let world = try DurableWorld()
+        try world.ask("a", .append(1))
         world.servers.kill(NodeID(3))
         try world.settle()
         let cluster = try world.cluster(NodeID(1))
-        let error = #expect(throws: ClusterError.self) {
-            try world.simulation.run {
-                try await cluster.changes(of: Journal.self, timeout: .seconds(2)).first { _ in true }
-            }
-        }
-        let text = error?.description ?? ""
-        #expect(error?.reason == .incompatible && text.contains("\(NodeID(3))"))
-        #expect(cluster.replica.view.content.shards.version == .v3)
+        let page = try world.simulation.run { try await cluster.changes(of: Journal.self).first { _ in true } }
+        #expect(page?.changes.map(\.key) == ["a"])
     }
 
     @Test("a position of another kind, cluster, restore or recovery is refused", .proves("feed-2"))

@@ -213,7 +213,7 @@ private struct FeedLog {
         #expect(round.takePage(FeedLimits()).map { $0.state == nil } == [true, true])
     }
 
-    @Test("only the first reader raises the format, and a cluster follows 256 kinds", .proves("feed-5"))
+    @Test("only the first reader raises the format, and a cluster follows 256 kinds")
     func version() throws {
         var log = try FeedLog()
         try log.apply(.upkeep(version: .automatic))
@@ -311,7 +311,7 @@ private struct FeedLog {
         let gaps = try log.feed.gaps
         let offsets = (0...300 as ClosedRange<UInt64>).filter { gaps.contains(Microseconds(count: 1_000_000 + $0)) }
         #expect(offsets == Array(1...98) + Array(201...298))
-        // As release 0.6.0 reads it: the fields of an unknown kind.
+        // As the fields of an unknown kind.
         let hash = log.machine.contentHash
         try log.restore(log.snapshot.replacing([9, 2, 0xFE, 1], with: [9, 2, 0xFE, 0]))
         #expect(try log.feed.gaps == FeedGaps() && log.machine.contentHash == hash)
@@ -348,7 +348,7 @@ private struct FeedLog {
         #expect(gaps.contains(500) && gaps.bounds.count == 2 * FeedGaps.limit)
     }
 
-    @Test("a typed position keeps its form, and release 0.6.0 skips no change after it", .proves("feed-2"))
+    @Test("a typed position keeps its form, and an untyped reader skips no change after it", .proves("feed-2"))
     func typedPositions() throws {
         let keys = try ["a", "b", String(repeating: "k", count: 255), "\u{10FFFF}"].map { try ClusterName($0) }
         let places = [0, 1, 5, DurableLimit.time].flatMap { time in keys.map { Timed(time: time, value: $0) } }

@@ -214,7 +214,7 @@ private typealias Line = Purchase.Line
         }
     }
 
-    @Test("this release and 0.5.0 accept each other's ends of pages", .proves("read-7"))
+    @Test("the saved end of a page keeps its form, and needs no mark", .proves("read-7"))
     func releasedPosition() throws {
         try shop.run {
             for key in ["16", "17", "18"] { try await shop.set(key, Purchase(name: "ann")) }

@@ -171,7 +171,7 @@ private struct CartWorld {
         #expect(try shop.keys(readAs: Cart<NumberedLine>.self) == ["a"])
     }
 
-    @Test("a position of release 0.7.0 behind an unreadable state repeats no key", .proves("feed-2"))
+    @Test("a position that hashes texts repeats no key behind an unreadable state", .proves("feed-2"))
     func positionWithText() throws {
         var shop = try CartWorld()
         try shop.store(CartWorld.refunded, in: ["a", "b"])
@@ -213,7 +213,7 @@ private struct CartWorld {
         try shop.store(CartWorld.withCoupon, in: ["a"])
         #expect(try [2, 2, 1, 1, 3].map { try shop.exportedCount(on: $0, isTable: true) } == [1, 0, 1, 0, 1])
         #expect(try [2, 1].map { try shop.exportedCount(on: $0, isTable: false) } == [0, 0])
-        // That position has the form of release 0.6.0.
+        // That position has no digests.
         #expect(try shop.keys(readAs: WideCart.self) == [])
     }
 

@@ -340,7 +340,6 @@ import Testing
         }
     }
 
-    // Release 0.3.0 would end the association at a release. It exports no address that is mapped.
     @Test("a weight after an address that is not mapped is never returned", .proves("remote-17"))
     func weightOfPlainAddress() throws {
         try RemoteWorld.run { world in
@@ -355,7 +354,6 @@ import Testing
         }
     }
 
-    // Release 0.3.0 passes an address on without its suffix, and returns no weight.
     @Test("a mapped address without a suffix gives an equal reference that works", .proves("remote-17"))
     func withoutSuffix() throws {
         try RemoteWorld.run(servers: 3) { world in

@@ -23,16 +23,6 @@ import Testing
         }
     }
 
-    // Two servers retire at once, so that none can run the durable actors that their singletons ask.
-    @Test("a singleton runs its hook if all servers stop beside an older release", .proves("unique-20"))
-    func allRetired() throws {
-        var options = RaftRunOptions()
-        options.profile = .deploy
-        options.faultPhase = .seconds(15)
-        let counts = try RaftSimulation.run(seed: 300, options).procedureCounts
-        #expect(counts["all-at-once"] != nil && counts["beside-older-release"] != nil)
-    }
-
     @Test("the checker allows a loss only without a majority, and only if it is reported")
     func checker() {
         let bookings = Bookings()

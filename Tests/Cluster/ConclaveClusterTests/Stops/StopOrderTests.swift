@@ -1,3 +1,5 @@
+import Conclave
+import ConclaveClusterState
 import ConclaveTestSupport
 import Testing
 
@@ -117,23 +119,34 @@ import Testing
         #expect(world.ledger.now.numbers == [600_000])
     }
 
-    @Test("beside an older release, a stop moves a busy singleton and loses nothing", .proves("unique-12", "unique-19"))
-    func olderPeer() throws {
-        let world = try World(3) { cluster, tally in
-            if cluster.id == NodeID(2) { cluster.passForOlderRelease() }
-            let ledgers = try cluster.host(Ledger.self)
-            let book: @Sendable (Int) async throws -> Void = { _ in _ = try await ledgers.ask("k0") { .book($0) } }
-            let worker = try cluster.singleton("w") { _ in Worker(tally: tally, pace: .milliseconds(10), each: book) }
-            return World.Program(workers: [worker])
-        }
-        let older = world[2].workers[0]
-        try world.end(.shutdown) {
+    @Test("a peer whose queue is full learns of a stop from the log, and loses nothing", .proves("unique-12"))
+    func fullQueue() throws {
+        let world = try CounterCluster { $0.remote.queueLimitBytes = 1000 }
+        let host = world.host
+        let peer = world.others(than: host)[0]
+        try world.register("sink", on: peer)
+        let cluster = try world.cluster(host)
+        let router = try world.router(peer)
+        let phases = Guarded<[MembershipEntry.Phase?]>([])
+        let replica = try world.cluster(peer).replica
+        world.servers.limitBandwidth(from: host, to: peer, bitsPerSecond: 20_000_000)
+        try world.simulation.run {
+            let sink = try await cluster.find("sink", of: LedgerCounter.Message.self)
+            async let _: Void = {
+                while true { try await sink.sendWhenRoom(.measure(Array(repeating: 1, count: 900))) }
+            }()
+            await world.simulation.sleep(for: .milliseconds(100))
+            async let stop: Void = world.servers.stop(host)
             for number in 0..<200 {
-                try await older.sendWhenRoom(number)
+                try await router.sendWhenRoom(.add(number))
                 await world.simulation.sleep(for: .milliseconds(2))
+                phases.withLock { $0.append(replica.view.ownership.membership(of: host)?.phase) }
             }
+            await stop
         }
-        #expect(try world.stored() == 200)
+        try world.simulation.advance(by: .seconds(5))
+        #expect(phases.withLock { $0.contains(.retiring) })
+        #expect(world.ledger.now.numbers.filter { $0 < 200 } == Array(0..<200))
     }
 
     @Test("a server that has just been cut off runs its hooks", .proves("unique-20"), arguments: StopWorld.End.allCases)

@@ -8,7 +8,6 @@ enum JobEvent {
     /// The message for an outcome without a value cannot be encoded.
     case cannotEnd(StartedJob, any Error)
     case valuesWait
-    case rateNeedsUpgrade
 }
 
 /// Counts and logs what a runner reports. Each line names the job's starter, because the job's key is a random number.
@@ -32,10 +31,6 @@ struct JobLog {
         case .reported(let result, let record): recordResult(result, of: record)
         case .valuesWait:
             warn("cannot store their results, because the memory or the disks are full. Delete actors, or add room")
-        case .rateNeedsUpgrade:
-            warn(
-                "have a rate, so this server runs none until all members have its release. Upgrade or remove the others"
-            )
         case .hung(let job):
             let text = "ignores the cancellation of its task, and takes a slot until it returns. Let the work end early"
             write(.warning, job, text)

@@ -15,7 +15,8 @@ struct JobOutbox {
     var hungAttempts: [ClusterName: Int] = [:]
     private var inFlight: JobBatch?
     private var lastSequence: UInt64 = 0
-    private(set) var version = StoredVersion.v0
+    /// Whether the table is yet to be upgraded, and would refuse a batch.
+    private var needsUpgrade = true
     /// What the table knows of this runner.
     private var known: JobsOfKind.Runner?
     /// Whether a failed batch may still change `known`. The next batch overtakes it.
@@ -61,7 +62,7 @@ struct JobOutbox {
     }
 
     mutating func follow(_ update: JobUpdate) {
-        version = update.version
+        needsUpgrade = update.version.needsUpgrade
         known = update.runner
         claimsAt = update.claimsAt
         guard let sequence = known?.sequence else { return }
@@ -95,11 +96,7 @@ struct JobOutbox {
     ///   - slots: see `JobsOfKind.Runner`.
     ///   - reserveBytes: what values may still add beyond the memory limit.
     mutating func next(slots: Int?, at now: Nanoseconds, reserveBytes: Int = 0, logTime: Microseconds) -> JobBatch? {
-        guard version.storesJobsAsRecords, inFlight == nil, now >= quietUntil else { return nil }
-        let isOld = !version.recordsJobEndings
-        // An older table would ignore the pace.
-        let slots = isOld && pace != nil ? nil : slots
-        if isOld { hungAttempts = [:] }
+        guard !needsUpgrade, inFlight == nil, now >= quietUntil else { return nil }
         let isShort = now < smallUntil
         let taken = takeReports(onlySmall: isShort, reserveBytes: needsReserve(at: now) ? reserveBytes : 0)
         if taken.isEmpty, hungAttempts.isEmpty, !isInDoubt, known?.slots == slots, claimsAt != 0 {
@@ -111,7 +108,7 @@ struct JobOutbox {
         lastSequence += 1
         isInDoubt = false
         var batch = JobBatch(kind: kind, runner: process, sequence: lastSequence, slots: slots, reports: taken)
-        batch.version = version
+        batch.version = .automatic
         batch.pace = pace
         batch.usesReserve = isShort
         for key in hungAttempts.keys.sorted().prefix(JobLimit.perCommand) {

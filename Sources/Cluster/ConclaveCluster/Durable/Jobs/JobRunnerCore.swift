@@ -79,7 +79,7 @@ struct JobRunnerCore {
     private(set) var graceEndsAt: Nanoseconds?
     /// The time of the latest `wake`.
     private var wakesAt: Nanoseconds = 0
-    private var warnings = (space: WarningLimit(), upgrade: WarningLimit())
+    private var spaceWarnings = WarningLimit()
 
     init(_ kind: ClusterName, _ options: JobOptions, _ process: ServerProcess, _ times: LeaseTimes) {
         self.options = options
@@ -159,13 +159,8 @@ struct JobRunnerCore {
             if mustEnd { cancel(token, for: .interruption) }
             reportProgress(token, at: now)
         }
-        if outbox.holdsValue, warnings.space.allows(at: now, every: times.warningInterval) {
+        if outbox.holdsValue, spaceWarnings.allows(at: now, every: times.warningInterval) {
             emit(.log(.valuesWait))
-        }
-        if options.rate != nil, outbox.version.storesJobsAsRecords, !outbox.version.recordsJobEndings,
-            warnings.upgrade.allows(at: now, every: times.reminder, grace: times.shortWait)
-        {
-            emit(.log(.rateNeedsUpgrade))
         }
     }
 

@@ -16,7 +16,6 @@ struct Backlogs {
     private let replica: LocalReplica
     private var countsAt: Nanoseconds = 0
     private var countedRevision = 0
-    private var upgradeWarnings = WarningLimit()
     /// The warning limits of the kinds that have had a backlog at each count since their first.
     private var warnings: [ClusterName: WarningLimit] = [:]
     private var unhosted: UnhostedKinds
@@ -36,10 +35,8 @@ struct Backlogs {
         countedRevision = content.revision
         replica.read(
             DurableQuery { [replica] table in
-                let hasOldJobs =
-                    !table.map.version.storesJobsAsRecords && table.shards.keys.contains(where: \.kind.isKindOfJob)
                 let backlogs = table.jobs.backlogs(replica.view.content.ownership)
-                owner.send(.counted(backlogs, hasOldJobs: hasOldJobs, unhosted: table.unhostedKinds))
+                owner.send(.counted(backlogs, unhosted: table.unhostedKinds))
             }
         )
     }
@@ -50,14 +47,9 @@ struct Backlogs {
             ? .max : local.idleTime(until: countsAt)
     }
 
-    /// - Parameter gap: why the table is not upgraded.
-    mutating func counted(_ backlogs: [Backlog], hasOldJobs: Bool, unhosted kinds: Set<ClusterName>, gap: VersionGap?) {
+    mutating func counted(_ backlogs: [Backlog], unhosted kinds: Set<ClusterName>) {
         unhosted.follow(kinds)
         let now = local.now
-        if let gap, hasOldJobs, upgradeWarnings.allows(at: now, every: local.times.reminder) {
-            let text = "this server runs no jobs until all members have its release. Older servers still do: \(gap)"
-            local.log(.warning, text, printed: true)
-        }
         warnings = warnings.filter { kind, _ in backlogs.contains { $0.kind == kind } }
         // A deployment may leave a kind without a server for a moment.
         for backlog in backlogs

@@ -21,7 +21,7 @@ extension DurableOwner {
         case .offer(let kind, let memberEpoch, let fields):
             let owner = context.myself
             let completion = CommandCompletion<ClusterMachine> {
-                if fields != nil { owner.send(.offered(kind, memberEpoch: memberEpoch, $0)) }
+                owner.send(.offered(kind, memberEpoch: memberEpoch, $0))
             }
             replica.raft.propose(DurableCommand.host(kind, memberEpoch: memberEpoch, fields).encoded, completion)
         case .upkeep(let command):
@@ -34,7 +34,7 @@ extension DurableOwner {
             passivator?.send(Passivator.Message(activations: activations))
         case .setAlarm(let delay): context.after(.microseconds(delay), send: .alarm)
         case .log(let level, let text, let actor?): local.log(level, about: actor, text)
-        case .log(let level, let text, nil): local.log(level, text)
+        case .log(let level, let text, nil): local.log(level, text, printed: true)
         }
     }
 

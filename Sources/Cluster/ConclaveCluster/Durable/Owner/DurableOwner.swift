@@ -15,7 +15,7 @@ struct DurableOwner: Behavior {
         case host(ClusterName, HostedKind, turns: WorkCounter)
         /// This server runs jobs, perhaps without hosting a kind.
         case runsJobs
-        case counted([Backlogs.Backlog], hasOldJobs: Bool, unhosted: Set<ClusterName>)
+        case counted([Backlogs.Backlog], unhosted: Set<ClusterName>)
         case upkept(Result<ClusterAnswer, RaftError>)
         case offered(ClusterName, memberEpoch: UInt64, Result<ClusterAnswer, RaftError>)
         case calls([RoutedCall])
@@ -98,11 +98,9 @@ struct DurableOwner: Behavior {
             releaser.counters[kind] = turns
             beginFollowing(context)
         case .runsJobs: beginFollowing(context)
-        case .counted(let jobs, let hasOldJobs, let kinds):
-            backlogs.counted(jobs, hasOldJobs: hasOldJobs, unhosted: kinds, gap: core.upkeep.gap)
+        case .counted(let jobs, let kinds): backlogs.counted(jobs, unhosted: kinds)
         case .upkept(let result): core.upkept(result, at: time.now)
-        case .offered(let kind, let memberEpoch, let result):
-            core.offered(kind, memberEpoch: memberEpoch, result, at: time.now)
+        case .offered(let kind, let memberEpoch, let result): core.offered(kind, memberEpoch: memberEpoch, result)
         case .calls(let calls): for (call, epoch) in calls { core.add(call, epoch: epoch) }
         case .wakes(let wakes): core.recordWakes(wakes)
         case .loaded(let actors): for (slot, loaded) in actors { core.loaded(slot, loaded, at: time) }

@@ -136,7 +136,7 @@ struct FieldScanner<Actor: DurableBehavior> {
         var timeouts = Backoff(minimum: .nanoseconds(local.times.lease), maximum: .seconds(3600))
         repeat {
             let content = access.replica.view.content
-            guard let membership = content.ownership.membership(of: local.own), content.shards.version.recordsFields,
+            guard let membership = content.ownership.membership(of: local.own),
                 content.shards.kinds[kind]?.hosts.contains(membership.epoch) == true
             else { continue }
             if digests.isEmpty { return true }

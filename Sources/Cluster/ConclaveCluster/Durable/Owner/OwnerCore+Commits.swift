@@ -13,7 +13,7 @@ extension OwnerCore {
     /// The driver may delay this while `commits.canStart`, so that more turns share a command.
     mutating func startCommits(at now: Nanoseconds) {
         commits.startCheck(&gates, at: now, &effects)
-        commits.startBatches(&gates, memberEpoch: owned.membership?.epoch ?? 0, owned.content.shards.version, &effects)
+        commits.startBatches(&gates, memberEpoch: owned.membership?.epoch ?? 0, &effects)
     }
 
     mutating func proposed(lane: Int, _ result: Result<ClusterAnswer, RaftError>, at now: Nanoseconds) {

@@ -150,8 +150,7 @@ extension OwnerCore {
         for index in turns.indices where turns[index].hasFailed && turns[index].call != nil {
             // The error makes the commit a write, which the table would ignore for a key without state.
             let mayHaveState = result.activation.map { $0.stored != nil } ?? true
-            guard mayHaveState, owned.content.shards.version.keepsKeyHistory, let actor = turns[index].call?.actor
-            else { continue }
+            guard mayHaveState, let actor = turns[index].call?.actor else { continue }
             if repeatedErrors.isNew(turns[index].storedReason, of: actor, at: now) { turns[index].recordError() }
         }
         hold(turns, in: result.gate)

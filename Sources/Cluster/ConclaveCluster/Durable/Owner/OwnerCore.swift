@@ -20,7 +20,7 @@ struct OwnerCore {
     private(set) var kinds: [ClusterName: HostedKind] = [:]
     var owned = OwnedShards()
     private var offers: KindOffers
-    private(set) var upkeep: Upkeep
+    private var upkeep: Upkeep
 
     var gates = Gates()
     /// Calls for an epoch that the replica has not reached.
@@ -73,7 +73,6 @@ struct OwnerCore {
 
     /// Call this after `host`, before `tick`, and whenever the placement may have changed.
     mutating func follow(_ view: OwnerView, at time: OwnerTime) {
-        // First, so that a new cluster has the latest stored version before its first turn.
         upkeep.follow(view, at: time, &effects)
         let mayHaveMoved = owned.follow(view, as: settings.own, kinds: offers.kinds, at: time.now, &effects)
         offers.follow(owned, at: time.now, &effects)
@@ -81,17 +80,12 @@ struct OwnerCore {
         for (call, epoch) in exchange(&early, with: []) { place(call, epoch) }
     }
 
-    mutating func offered(
-        _ kind: ClusterName,
-        memberEpoch: UInt64,
-        _ result: Result<ClusterAnswer, RaftError>,
-        at now: Nanoseconds
-    ) {
-        offers.offered(kind, memberEpoch: memberEpoch, result, owned.content.shards, at: now, &effects)
+    mutating func offered(_ kind: ClusterName, memberEpoch: UInt64, _ result: Result<ClusterAnswer, RaftError>) {
+        offers.offered(kind, memberEpoch: memberEpoch, result)
     }
 
     mutating func upkept(_ result: Result<ClusterAnswer, RaftError>, at now: Nanoseconds) {
-        upkeep.proposed(result, at: now)
+        upkeep.proposed(result, at: now, &effects)
     }
 
     /// - Parameter count: how many ticks this one stands for.

@@ -17,8 +17,8 @@ enum OwnerEffect {
     case commit(CommitBatch)
     /// Makes a linearizable query: `checked`. The core repeats a check that gets no result.
     case check(ReadCheck)
-    /// Proposes that this server hosts a kind: `offered`, if it has fields.
-    case offer(ClusterName, memberEpoch: UInt64, KindFields?)
+    /// Proposes that this server hosts a kind: `offered`.
+    case offer(ClusterName, memberEpoch: UInt64, KindFields)
     /// Proposes an upkeep: `upkept`.
     case upkeep(DurableCommand)
     /// Delivers the outcomes, notices and lines of committed turns. This ends their calls.

@@ -77,13 +77,7 @@ struct PendingCommits {
         effects.append(.check(check))
     }
 
-    mutating func startBatches(
-        _ gates: inout Gates,
-        memberEpoch: UInt64,
-        _ version: StoredVersion,
-        _ effects: inout [OwnerEffect]
-    ) {
-        let checksSends = version.ordersCallsAfterSends && !settings.isOnlyReplica
+    mutating func startBatches(_ gates: inout Gates, memberEpoch: UInt64, _ effects: inout [OwnerEffect]) {
         while !toCommit.isEmpty, let lane = freeLane {
             var commits = FieldWriter()
             var slots = [Gates.Slot]()
@@ -91,16 +85,15 @@ struct PendingCommits {
             slots.reserveCapacity(toCommit.count)
             while commits.bytes.count < Gate.commitBytes, let slot = toCommit.popFirst() {
                 let id = gates.id(of: slot)
-                var steps = gates[slot].beginCommit()
-                version.makeReadable(&steps, of: id.actor)
-                let afterSends = checksSends ? gates[slot].sendBeforeCalls : nil
+                let steps = gates[slot].beginCommit()
+                let afterSends = settings.isOnlyReplica ? nil : gates[slot].sendBeforeCalls
                 commits.put(Commit(actor: id.actor, epoch: id.epoch, steps: steps, afterSends: afterSends))
                 slots.append(slot)
             }
             lastNumber += 1
             let bytes = commits.bytes[...]
             var batch = CommitBatch(memberEpoch: memberEpoch, lane: lane, sequence: lastNumber, commits: bytes)
-            batch.version = version
+            batch.version = .automatic
             lanes[lane] = Batch(batch: batch, gates: slots)
             propose(lane, &effects)
         }

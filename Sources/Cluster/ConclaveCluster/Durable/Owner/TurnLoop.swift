@@ -128,7 +128,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         } catch let error as ClusterError {
             return HeldTurn(input, failed: .failed(error), error.reason == .incompatible ? .obstacle : .ordinary)
         } catch {
-            return HeldTurn(input, failed: .thrown(cluster.registry.packDurable(error, of: key.kind)), .ordinary)
+            return HeldTurn(input, failed: .thrown(cluster.registry.errors(of: key.kind).pack(error)), .ordinary)
         }
     }
 

@@ -65,7 +65,7 @@ final class TurnReplies: ReplyReader {
         throws(ClusterError) -> Answer
     {
         let value: Value?
-        do { value = try reply.take(type) } catch { return .thrown(registry.packDurable(error, of: kind)) }
+        do { value = try reply.take(type) } catch { return .thrown(registry.errors(of: kind).pack(error)) }
         guard let value else { return .none }
         if type == Done.self { return .value(Done.encoded) }
         return .value(

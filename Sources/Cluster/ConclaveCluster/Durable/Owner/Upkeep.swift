@@ -1,3 +1,4 @@
+import Conclave
 import ConclaveClusterState
 import ConclaveRaft
 
@@ -11,14 +12,9 @@ struct Upkeep {
     /// The latest membership at the last applied command. Each new process needs one to anchor its `SteadyClock`.
     private var latestEpoch: UInt64 = 0
     private var proposedEpoch: UInt64 = 0
-    /// When to try the upgrade again. Until then, commands have the oldest version that has an upkeep.
-    private var upgradesAt: Nanoseconds = 0
-    /// The table's version, if the last command tries to raise it.
-    private var upgradesFrom: StoredVersion?
     /// Whether the last command frees memory, while the state and the records of deletions exceed the limit.
     private var isUrgent = false
-    /// Why the last command was not admitted.
-    private(set) var gap: VersionGap?
+    private var warnings = WarningLimit()
 
     init(_ settings: OwnerSettings) { self.settings = settings }
 
@@ -33,26 +29,30 @@ struct Upkeep {
         let epoch = content.ownership.memberships.map(\.epoch).max() ?? 0
         let isDue = time >= min(content.reviewsJobsAt ?? .max, content.upkeepAt ?? .max)
         let isForClocks = epoch != latestEpoch || now >= comparesClockAt && !view.isClockSettled
-        let upgrades = content.shards.version.needsUpgrade && now >= upgradesAt
-        guard upgrades || isDue || isForClocks || freesBytes > 0 else { return }
+        guard content.shards.version.needsUpgrade || isDue || isForClocks || freesBytes > 0 else { return }
         quietUntil = nil
         isUrgent = freesBytes > 0 && view.deletionBytes > 0 && view.usedBytes > view.stateLimitBytes ?? .max
         comparesClockAt = now + settings.times.recheck
         proposedEpoch = epoch
-        upgradesFrom = upgrades ? content.shards.version : nil
-        effects.append(.upkeep(.upkeep(freesBytes: freesBytes, version: upgrades ? .automatic : .v2)))
+        effects.append(.upkeep(.upkeep(freesBytes: freesBytes, version: .automatic)))
     }
 
-    mutating func proposed(_ result: Result<ClusterAnswer, RaftError>, at now: Nanoseconds) {
-        gap = if case .failure(.notAdmitted(let gap)) = result { gap } else { nil }
+    mutating func proposed(
+        _ result: Result<ClusterAnswer, RaftError>,
+        at now: Nanoseconds,
+        _ effects: inout [OwnerEffect]
+    ) {
+        let times = settings.times
         if case .success = result { latestEpoch = proposedEpoch }
-        // Older members must not stop the upkeep. Without their versions, a table cannot get its first upkeep either.
-        if let gap, let upgradesFrom, gap.found != nil || upgradesFrom.hasUpkeep {
-            upgradesAt = now + settings.times.operationTimeout
-            quietUntil = now
-            return
+        // Only a leader with an earlier build waits for a member's version.
+        if case .failure(.notAdmitted(let gap)) = result,
+            warnings.allows(at: now, every: times.reminder, grace: times.shortWait)
+        {
+            effects.append(
+                .log(.warning, "this server runs no durable actors or jobs until the leader is upgraded: \(gap)")
+            )
         }
-        quietUntil = now + (gap?.found == nil ? settings.times.tick / 2 : settings.times.operationTimeout)
+        quietUntil = now + times.tick / 2
         if isUrgent, case .success = result { quietUntil = now }
     }
 

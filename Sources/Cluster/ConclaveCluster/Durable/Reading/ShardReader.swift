@@ -87,7 +87,7 @@ struct ShardReader: Sendable {
             )
             return (shards, facts)
         }
-        // The table's time stands still while servers of release 0.3.0 are members.
+        // The table's time stands still until its upgrade.
         isClusterBusy = latest.time.now != facts.time.now || latest.time.now == 0
         facts = latest
         nextIndex += shards.count

@@ -10,8 +10,8 @@ struct PacketTime {
 
 /// What routers and owners send each other. The first byte is 1, and changes with the format.
 ///
-/// After the upgrade, calls travel with their times: how long the ask has waited, and how long it still will. If
-/// one of them has a trace, they also travel with their traces.
+/// Calls travel with their times: how long the ask has waited, and how long it still will. If one of them has a
+/// trace, they also travel with their traces.
 enum Packet: Sendable {
     case calls([RoutedCall])
     case outcomes([(number: UInt64, outcome: CallOutcome)])
@@ -19,13 +19,11 @@ enum Packet: Sendable {
     case shutdownNotice
     /// The router has the outcomes of all calls that it sent to the server that stops.
     case settled
-    /// Owners of release 0.4.0 send it. Routers ignore it.
-    case slowKeys([ActorKey])
 
     /// The second byte. See "Between actors" in Internals/Formats.md.
     fileprivate enum Kind: UInt8 {
-        case calls = 1
-        case outcomes, shutdownNotice, settled, callsWithTimes, callsWithTraces, slowKeys
+        case outcomes = 2
+        case shutdownNotice, settled, calls, callsWithTraces
     }
 
     static let service: UInt8 = 1
@@ -37,7 +35,7 @@ enum Packet: Sendable {
 
     /// Splits the packet, so that only a single call or outcome makes one larger than `targetBytes`.
     ///
-    /// - Parameter time: nil before the upgrade, when the receiver may run release 0.2.0.
+    /// - Parameter time: only calls need it.
     func encoded(from sender: ServerProcess, to process: UInt64, at time: PacketTime? = nil) -> [[UInt8]] {
         func split<Part>(_ kind: Kind, _ parts: [Part], _ put: (Part, inout FieldWriter) -> Void) -> [[UInt8]] {
             var packets = [[UInt8]]()
@@ -48,7 +46,7 @@ enum Packet: Sendable {
             writer.put(byte: 1)
             writer.put(byte: kind.rawValue)
             writer.put(sender.server.rawValue, sender.process, process)
-            if kind == .callsWithTimes || kind == .callsWithTraces { writer.put(short: time?.agreed ?? 0) }
+            if kind == .calls || kind == .callsWithTraces { writer.put(short: time?.agreed ?? 0) }
             let headerBytes = writer.bytes.count
             for part in parts {
                 let size = writer.bytes.count
@@ -63,16 +61,15 @@ enum Packet: Sendable {
         }
         switch self {
         case .calls(let calls):
-            let hasTraces = time != nil && calls.contains { $0.call.trace != nil }
-            return split(hasTraces ? .callsWithTraces : time == nil ? .calls : .callsWithTimes, calls) {
-                entry,
-                writer in
+            guard let time else { preconditionFailure("calls travel with their times") }
+            let hasTraces = calls.contains { $0.call.trace != nil }
+            return split(hasTraces ? .callsWithTraces : .calls, calls) { entry, writer in
                 writer.put(entry.call.actor)
                 writer.put(optional: entry.call.request?.id)
                 writer.put(blob: entry.call.message)
                 writer.put(short: entry.call.number)
                 writer.put(short: entry.epoch)
-                if let time { writer.putTimes(of: entry.call, at: time.now) }
+                writer.putTimes(of: entry.call, at: time.now)
                 if hasTraces { writer.put(blob: Array((entry.call.trace ?? "").utf8)) }
             }
         case .outcomes(let outcomes):
@@ -82,7 +79,6 @@ enum Packet: Sendable {
             }
         case .shutdownNotice: return split(.shutdownNotice, [Void]()) { _, _ in }
         case .settled: return split(.settled, [Void]()) { _, _ in }
-        case .slowKeys(let actors): return split(.slowKeys, actors) { $1.put($0) }
         }
     }
 
@@ -98,8 +94,8 @@ enum Packet: Sendable {
         guard try from.number() == process else { return nil }
         guard let kind = Kind(rawValue: code) else { throw UnreadableClusterData() }
         switch kind {
-        case .calls, .callsWithTimes, .callsWithTraces:
-            let sentAt: Microseconds = kind != .calls ? try from.short() : 0
+        case .calls, .callsWithTraces:
+            let sentAt: Microseconds = try from.short()
             var calls: [RoutedCall] = []
             calls.reserveCapacity(usualCount)
             // By the agreed clocks. It includes a pause of either process.
@@ -118,10 +114,6 @@ enum Packet: Sendable {
             return (.outcomes(outcomes), sender)
         case .shutdownNotice: return (.shutdownNotice, sender)
         case .settled: return (.settled, sender)
-        case .slowKeys:
-            var actors: [ActorKey] = []
-            while !from.isAtEnd { actors.append(try from.actor()) }
-            return (.slowKeys(actors), sender)
         }
     }
 }
@@ -151,16 +143,15 @@ extension FieldReader {
         let message = try blob()
         let number = try short()
         let epoch = try short()
-        let hasTimes = kind != .calls
         var expiresAt = Nanoseconds.max
         var digest = MessageDigest()
         var waited = transit.nanoseconds
-        if hasTimes, case let remaining = try short() as Nanoseconds, remaining > 0 {
+        if case let remaining = try short() as Nanoseconds, remaining > 0 {
             // A difference of the clocks must not expire a call that is still awaited.
             let certainTransit = (transit - min(transit, DurableLimit.clockSkew)).nanoseconds
             expiresAt = now + (remaining - 1) - min(remaining - 1, certainTransit)
         }
-        if hasTimes, id != nil {
+        if id != nil {
             digest = try self.digest()
             waited += try short()
         }

@@ -32,7 +32,6 @@ struct PacketService: Behavior {
             case .outcomes(let outcomes): router.send(.outcomes(outcomes, from: sender))
             case .shutdownNotice: router.send(.shutdownNotice(sender))
             case .settled: owner.send(.settled(sender))
-            case .slowKeys: break
             }
         } catch {
             local.log(.error, "a message for durable actors is unreadable: \(error)")

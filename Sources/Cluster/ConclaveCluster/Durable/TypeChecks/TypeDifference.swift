@@ -49,7 +49,7 @@ extension TypeDifference {
         if !audit.unlisted.isEmpty { found.append(dropped(audit.unlisted, audit)) }
         if !audit.unknown.isEmpty { found.append(kept(audit)) }
         if !audit.retained.isEmpty { found.append(retained(audit.retained)) }
-        // A type without the declaration passes the checks of release 0.6.0 with these differences.
+        // Only a type with the declaration fails its checks for these differences.
         let severity: Severity = Actor.listsAllRemovedFields ? .problem : .note
         if !audit.numbersAsDates.isEmpty { found.append(numbersAsDates(audit.numbersAsDates, severity)) }
         do {
@@ -150,7 +150,7 @@ extension TypeDifference {
         return Self(effect: .unchecked, severity: .note, cause: cause, remedy: "Correct encode(to:)")
     }
 
-    /// Never a problem: the change may be intended, and release 0.7.0 starts with it.
+    /// Never a problem: the change may be intended.
     fileprivate static func changed(_ fields: [String]) -> Self {
         let cause = "has values that decoding and encoding change, so its next change overwrites them: \(list(fields))"
         let remedy = """

@@ -258,7 +258,7 @@ package struct KeySearch {
             throw ClusterError(.notFound, "the cluster has no kind \(name). 'conclave inspect kinds' lists its kinds")
         }
         guard filter.idle == nil || reader.facts.historyBeganAt > 0 else {
-            let text = "the cluster stores the times of turns only when no server runs release 0.3.0. Upgrade all"
+            let text = "the data has no times of turns yet. Start a server that hosts the kind, and try again"
             throw ClusterError(.incompatible, text)
         }
         return shard

@@ -38,7 +38,7 @@ package struct FeedTable: Sendable {
     /// Call this when a process joins.
     package mutating func beginGaps() { for kind in Array(kinds.keys) { kinds[kind]?.beginGap() } }
 
-    /// Replicas may differ in their gaps, because release 0.6.0 keeps none.
+    /// Replicas may differ in their gaps, because a snapshot of data format 7 may lack them.
     package mutating func removeGaps() { for kind in Array(kinds.keys) { kinds[kind]?.gaps = FeedGaps() } }
 
     func canFreeMemory(_ limits: FeedLimits) -> Bool {
@@ -55,7 +55,7 @@ package struct FeedTable: Sendable {
 
 // The records of feeds in a snapshot.
 extension FeedTable {
-    /// Gaps are stored as the fields of this kind, which no UTF-8 can name. So release 0.6.0 skips them.
+    /// Gaps are stored as the fields of this kind, which no UTF-8 can name.
     static let kindOfGaps = ClusterName(bytes: [0xFE, 1])!
 
     /// Calls `record` for each record, with the function that writes it.

@@ -68,7 +68,6 @@ struct RemoteWorkload: ActorWorkload {
 
     static let kind = WorkloadKind.actors
     static let ownFaults: [FaultKind: Int] = [:]
-    static let startUpTime = Duration.zero
     private static let singletons = ["singleton-a", "singleton-b"]
     private static let names = ["name-a", "name-b", "name-c"]
     private static let timeout = Duration.seconds(3)

@@ -62,8 +62,6 @@ final class DurableWorkload: ActorWorkload {
     static let kind = WorkloadKind.durable
     /// A long partition outlasts the retention of request ids.
     static let ownFaults: [FaultKind: Int] = [.longPartition: 2, .wrongClock: 2, .switchBuild: 2, .rollback: 1]
-    /// Until a new cluster has reached all its founders, durable actors give only the guarantees of release 0.2.0.
-    static let startUpTime = Duration.seconds(1)
 
     private let handlerLog: HandlerLog
     private let runState: RunState

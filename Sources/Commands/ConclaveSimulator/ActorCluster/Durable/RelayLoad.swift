@@ -18,7 +18,7 @@ final class RelayLoad: Sendable {
         let key = "relayed-\(lastKey.add(1, ordering: .relaxed).newValue)"
         let ending = random.pick(Service.Ending.allCases) ?? .reads
         callers.call(on: program) { [self] program, timeout in
-            guard let failure = try await lastFailure(of: key, program) else { return }
+            let failure = try await lastFailure(of: key, program)
             _ = try await program.services.ask("to-" + key, timeout: timeout) { .relay(to: key, $0) }
             callers.callOnAnyServer { [self] program, timeout in
                 guard try await !isMarked(key, ending, program, timeout) else { return }
@@ -29,7 +29,7 @@ final class RelayLoad: Sendable {
         }
     }
 
-    private func lastFailure(of key: String, _ program: DurableProgram) async throws -> UInt64? {
+    private func lastFailure(of key: String, _ program: DurableProgram) async throws -> UInt64 {
         try await program.cluster.durableActors.lastFailure(of: key, kind: Service.kind)
     }
 

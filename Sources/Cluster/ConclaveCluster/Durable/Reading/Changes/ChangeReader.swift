@@ -95,7 +95,7 @@ struct ChangeReader: Sendable {
             try Task.checkCancellation()
             await Task.yield()
         }
-        // Release 0.7.0 may have saved the position. One text can stand for many causes, so all states were needed.
+        // A saved position may hash texts. One text can stand for many causes, so all states were needed.
         guard byText.summary?.digest == summary.digest else { return rewound }
         unread = found.beginning(at: summary.firstStamp)
         return saved.position
@@ -117,8 +117,7 @@ struct ChangeReader: Sendable {
             let command = DurableCommand.follow(kind, id: access.local.process)
             answer = try await directory.client.submit(command.encoded, timeout: timeout)
         } catch let error as NotDone where error.reason == .unreadable {
-            let need = "to follow a kind, all servers must be running, with a release after 0.5.0"
-            throw ClusterError(.incompatible, "\(need); \(error)")
+            throw ClusterError(.incompatible, "the cluster cannot follow \(kind) yet. Finish its upgrade; \(error)")
         } catch let error as NotDone where error.reason == .diskFull || error.reason == .outOfMemory {
             throw ClusterError(.limit, "the cluster cannot begin to follow \(kind); \(error)")
         } catch {

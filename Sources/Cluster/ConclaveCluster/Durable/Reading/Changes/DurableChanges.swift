@@ -26,7 +26,6 @@
 /// |---|---|
 /// | `ClusterError` with `positionLost` | the position is too old, of another cluster or kind, or predates a restore |
 /// | `noMajority`, `timeout` | the first page is late, or the reader has waited for 2 s without a majority |
-/// | `incompatible` | the kind is not followed yet, and a member is down or runs release 0.5.0 or older |
 /// | `invalid` | the position is damaged, or the kind is invalid |
 /// | `limit`, `stopped` | too many kinds are followed, or too many readers wait; this server has stopped |
 /// | `CancellationError` | the task is cancelled |

@@ -7,8 +7,8 @@ import ConclaveCoding
 /// decoding the same states again, and comparing the summaries.
 ///
 /// An unreadable state counts by the field and the value that the type refuses, such as the case `refunded` in
-/// `lines.step`. All values of a wrong kind, such as strings in place of an integer, count as one. Release 0.7.0 hashed
-/// the error's text, so the reader also computes that digest, and continues if either matches.
+/// `lines.step`. All values of a wrong kind, such as strings in place of an integer, count as one. A saved position may
+/// instead hash the error's text. So the reader also computes that digest, and continues if either matches.
 struct SkippedFields: Sendable {
     struct Summary: Equatable, Sendable {
         /// The type has read all earlier states completely.
@@ -21,7 +21,7 @@ struct SkippedFields: Sendable {
         /// A hash of the field and of what it holds. If the error does not show those, a hash of the state's key, so
         /// that the summary changes when the type learns to read only some of these states.
         let cause: UInt64
-        /// A hash of the error's text, which may differ in each process. Positions of release 0.7.0 have it instead.
+        /// A hash of the error's text, which may differ in each process. Some saved positions have it instead.
         let text: UInt64
 
         init(_ mismatch: FieldAudit.Mismatch, key: ClusterName) {
@@ -57,7 +57,7 @@ struct SkippedFields: Sendable {
         }
     }
 
-    /// Adds a change as release 0.7.0 did.
+    /// Adds a change, and counts an unreadable state by the text of its error.
     mutating func addByText(_ change: StoredChanges.Change) {
         addFields(change.unread, of: change)
         if let text = change.failure?.text { addFields([text], of: change) }

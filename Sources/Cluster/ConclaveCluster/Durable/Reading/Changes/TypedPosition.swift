@@ -3,7 +3,7 @@ import ConclaveClusterState
 /// The position of a reader that decodes the states. A pure value.
 ///
 /// Readers store it as a `ChangePosition` whose cursor has the further fields in place of a key. That cursor is at or
-/// just before the true one, so release 0.6.0 continues from it too. See Internals/Formats.md.
+/// just before the true one, so a reader without a type continues from it too. See Internals/Formats.md.
 ///
 /// An old build may have skipped a field or a state that a new build can read. The new build needs those states again,
 /// although they have not changed. So the position has two digests, which a reader compares when it starts:
@@ -40,7 +40,7 @@ struct TypedPosition: Equatable, Sendable {
         self.position.cursor = Timed(time: cursor.time, value: ClusterName(bytes: key.prefix(Self.keyLimitBytes))!)
     }
 
-    /// Nil for the position of a reader without a type, or of release 0.6.0.
+    /// Nil for the position of a reader without a type, and for a saved one that lacks the digests.
     init?(stored: ChangePosition) throws {
         guard let cursor = stored.cursor, case let bytes = cursor.value.bytes,
             let prefix = [Self.afterKeys, Self.beforeKeys].first(where: { bytes.starts(with: $0) })

@@ -5,8 +5,7 @@ import ConclaveClusterState
 //
 // The digest includes the kind and the fields. So a damaged position, or one of another index, is refused.
 //
-// A mark of the query stands in place of the values of the key's previous entry. Release 0.5.0 ignores these, so its
-// servers and newer ones accept each other's positions.
+// A mark of the query stands in place of the values of the key's previous entry.
 extension IndexDefinition {
     private static let positionFormat: UInt8 = 1
     private static let positionLimitBytes = 8192
@@ -52,7 +51,7 @@ extension IndexSelection {
 
     /// Whether this query may continue at a position. Its bounds may have changed, as with `below: Date()`.
     ///
-    /// A position of release 0.5.0 has no mark, and need only lie in a range.
+    /// A saved position may have no mark. It then need only lie in a range.
     func owns(_ position: SortKey, descending: Bool) -> Bool {
         guard !isProvisional else { return true }
         guard ranges.contains(where: { $0.contains(position) }) else { return false }

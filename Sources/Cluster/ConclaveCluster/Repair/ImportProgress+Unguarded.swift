@@ -1,6 +1,6 @@
 import ConclaveClusterState
 
-// Beside servers of release 0.4.0, the table keeps neither the progress of an import nor its guard.
+// An import that began before table version 3 has neither a stored progress nor a guard.
 extension ImportProgress {
     /// Adds the keys of the lines before `firstLine`.
     mutating func planUnknownLines(of request: Repair.Request, kind: ClusterName, in table: DurableTable) {
