@@ -18,15 +18,13 @@ package struct FaultInjection: Sendable {
     package var restored: @Sendable (RestoredState) -> RestoredState = { $0 }
     /// Other servers accept a server that lost its data. Servers only.
     package var admitsWipedServers = false
-    /// Frames lack the identity of their cluster, as in release 0.6.0. Servers only.
-    package var omitsIdentity = false
     /// Leaders change the voters at once, even if no majority of them answers. Servers only.
     package var skipsRollCall = false
     /// Whether a server skips the command at this position. Servers only.
     package var forgetsEffect: @Sendable (NodeID, _ place: Int) -> Bool = { _, _ in false }
     /// Changes the first configuration that a server is started with.
     package var firstConfiguration: @Sendable (NodeID, Configuration) -> Configuration = { $1 }
-    /// A bug that is not in Raft, and so has a `FaultSite`. Servers only.
+    /// A bug that is not in the core, and so has a `FaultSite`. Servers only.
     package var bugAtSite: PlantedBug?
 
     /// Plants nothing.

@@ -28,7 +28,6 @@ extension PlantedBug {
         case .confirmsAnyRound: faultInjection.changeMessage = Self.claimLatestReadRound
         case .countsOldAcknowledgements: faultInjection.changeMessage = Self.claimCurrentSession
         case .ignoresEarlierTerms: faultInjection.changeMessage = Self.ignoreEarlierTerms
-        case .mixesClusters: faultInjection.omitsIdentity = true
         case .admitsWipedServers:
             faultInjection.admitsWipedServers = true
             faultInjection.changeMessage = Self.ignoreDirectories

@@ -1,5 +1,5 @@
 // A server is an id with an incarnation, and each voter of each configuration means one data directory (rule P43).
-// The exceptions for old releases are in RaftCore+OldReleases.swift.
+// The exceptions for stored data without marks or records are in RaftCore+UnrecordedJoiners.swift.
 
 // MARK: - This server
 
@@ -86,7 +86,7 @@ extension RaftCore {
 
     private mutating func checkReceiver(of message: RaftMessage) -> Bool {
         guard let receiver = message.receiver, !directory.isNamed(by: receiver) else { return true }
-        if isForPromotedLearner(message) || toleratesOldListing(in: message) { return true }
+        if isForPromotedLearner(message) { return true }
         guard receiver == .founder, message.isFromLeader else { return false }
         // This leader has already treated this directory as its learner.
         if message.term == term, hardState.vote == message.from { return true }
@@ -116,7 +116,6 @@ extension RaftCore {
         case .preVoteResponse, .voteResponse: return configuration.listing(of: message.from).allows(sender)
         default: break
         }
-        if mayBeFromOtherCluster(message) { return false }
         if let last = message.shownLog, last > log.last {
             newerPeers.record(message.from, incarnation: sender, last: last)
             return newerPeers.incarnation(of: message.from, newerThan: log.last) == sender

@@ -16,7 +16,7 @@ extension RaftCore {
     mutating func sendDueChunks(toPeerAt place: Int) {
         guard var transfer = leading.peers[place].transfer else { return }
         let chunkBytes = limits.snapshotChunkBytes
-        let limit = inflightChunkLimit(of: leading.peers[place].id)
+        let limit = limits.inflightChunks
         let horizon = UInt64(timing.electionTicks.upperBound)
         while let offset = transfer.takeDueOffset(chunkBytes: chunkBytes, limit: limit, horizon: horizon, now: now) {
             output.chunksToSend.append(

@@ -27,8 +27,6 @@ package struct RaftCore: Sendable {
     // Transfers of snapshots.
 
     var kept = KeptLog()
-    /// See `setTakesSingleChunks(_:of:)`.
-    var singleChunkPeers: Set<NodeID> = []
     var receiptCount: UInt64 = 0
 
     // The state of the disk.

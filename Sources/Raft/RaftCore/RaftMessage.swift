@@ -25,9 +25,9 @@ package struct RaftMessage: Hashable, Sendable {
     /// The sender's current term. etcd sends the next term in pre-vote requests and needs special cases for it.
     package var term: Term
     package var kind: Kind
-    /// The incarnation of the sender's data directory. The receiving server sets it, if its transport knows it.
+    /// The incarnation of the sender's data directory. The receiving server sets it from the frame.
     package var sender: UInt64?
-    /// The data directory for which the message is meant (rule P43). Nil from a release up to 0.6.0.
+    /// The data directory for which the message is meant (rule P43). Nil if the sender leaves that to its transport.
     package var receiver: Listing?
 
     package init(from: NodeID, to: NodeID, term: Term, kind: Kind) {

@@ -5,7 +5,10 @@ package enum PlantedBug: String, CaseIterable, FaultSite {
     case shortensOnEveryAppend, promisesBeforeDisk, asksForVotesBeforeDisk, forgetsVote, completesBeforeDisk
     case trustsLateCompletions, countsOldAcknowledgements, ignoresEarlierTerms, confirmsAnyRound
     case countsItselfWhenRemoved, admitsWipedServers, ignoresLostEntries, votesForAnyLog, believesInFewerVoters
-    case ignoresOutgoingVoters, appliesByChance, mixesClusters
+    case ignoresOutgoingVoters, appliesByChance
+
+    // The server around the core.
+    case mixesClusters
 
     // The store.
     case revivesExpiredKeys, expiresByOwnClock, tearsTransactions, losesWatches, skipsMessages, dropsHeldReads

@@ -13,14 +13,9 @@ struct FrameCodecTests {
         return Array(buffer.bytes)
     }
 
-    @Test("a frame is its length in little endian, then its bytes")
-    func layout() {
-        #expect(Self.encoded([[7, 8, 9]]) == [3, 0, 0, 0, 7, 8, 9])
-    }
-
     @Test("the checksums of length and payload follow the length")
     func layoutWithChecksums() {
-        let codec = FrameCodec(hasChecksums: true)
+        let codec = FrameCodec()
         // The payload is the check value of the CRC catalogues.
         let frame = Self.encoded([Array("123456789".utf8)], codec: codec)
         #expect(frame.count == 12 + 9 && frame[..<4] == [9, 0, 0, 0] && frame[8..<12] == [0x83, 0x92, 0x06, 0xE3])
@@ -28,7 +23,7 @@ struct FrameCodecTests {
 
     @Test("a changed bit is detected, and in the header before the payload arrives")
     func damage() {
-        let codec = FrameCodec(hasChecksums: true)
+        let codec = FrameCodec()
         let frame = Self.encoded([Array(0..<50)], codec: codec)
         for bit in 0..<(frame.count * 8) {
             var damaged = frame
@@ -36,33 +31,33 @@ struct FrameCodecTests {
             if bit < 64 { damaged = Array(damaged[..<12]) }
             var queue = ByteQueue()
             queue.append(damaged)
-            #expect(throws: FrameError.self) { () throws(FrameError) in try codec.drain(&queue) { _ in } }
+            #expect(throws: FrameError.self) { () throws(FrameError) in try codec.drain(&queue) { _, _ in } }
         }
     }
 
-    @Test("with checksums, empty frames are skipped and a stream of zeros is refused")
+    @Test("empty frames are skipped and a stream of zeros is refused")
     func keepalive() throws {
-        let codec = FrameCodec(hasChecksums: true)
+        let codec = FrameCodec()
         var queue = ByteQueue()
         queue.append(Self.encoded([[], [7], []], codec: codec))
         var found: [[UInt8]] = []
-        #expect(try codec.drain(&queue) { found.append(Array($0)) } == 3)
+        #expect(try codec.drain(&queue) { found.append(Array($1)) } == 3)
         #expect(found == [[7]])
         queue.append([UInt8](repeating: 0, count: 100))
-        #expect(throws: FrameError.damaged) { () throws(FrameError) in try codec.drain(&queue) { _ in } }
+        #expect(throws: FrameError.damaged) { () throws(FrameError) in try codec.drain(&queue) { _, _ in } }
     }
 
-    @Test("frames are found at every split point", arguments: [false, true])
-    func everySplit(hasChecksums: Bool) throws {
+    @Test("frames are found at every split point")
+    func everySplit() throws {
         let payloads: [[UInt8]] = [[1], [2, 3], Array(0..<100), [255]]
-        let codec = FrameCodec(hasChecksums: hasChecksums)
+        let codec = FrameCodec()
         let stream = Self.encoded(payloads, codec: codec)
         for cut in 0...stream.count {
             var queue = ByteQueue()
             var found: [[UInt8]] = []
             for part in [stream[..<cut], stream[cut...]] {
                 queue.append(Array(part))
-                try codec.drain(&queue) { found.append(Array($0)) }
+                try codec.drain(&queue) { found.append(Array($1)) }
             }
             #expect(found == payloads)
             #expect(contents(queue) == [])
@@ -85,7 +80,7 @@ struct FrameCodecTests {
                 queue.append(Array(stream.prefix(count)))
                 stream.removeFirst(count)
                 let limit = Int.random(in: 1...4, using: &generator)
-                while try codec.drain(&queue, limit: limit, { found.append(Array($0)) }) == limit {}
+                while try codec.drain(&queue, limit: limit, { found.append(Array($1)) }) == limit {}
             }
             #expect(found == payloads)
         }
@@ -105,7 +100,7 @@ struct FrameCodecTests {
         var queue = ByteQueue()
         queue.append([0x00, 0x00, 0x00, 0x04])
         queue.append([1, 2, 3])
-        let frames = try FrameCodec().drain(&queue) { _ in }
+        let frames = try FrameCodec().drain(&queue) { _, _ in }
         #expect(frames == 0)
         let allocated = queue.allocatedBytes
         #expect(allocated <= 4096)
@@ -115,26 +110,19 @@ struct FrameCodecTests {
     func bound() throws {
         let codec = FrameCodec(maximumSizeBytes: 10)
         var queue = ByteQueue()
-        queue.append([10, 0, 0, 0] + [UInt8](repeating: 1, count: 10))
-        let frames = try codec.drain(&queue) { #expect($0.count == 10) }
+        queue.append(Self.encoded([[UInt8](repeating: 1, count: 10)]))
+        let frames = try codec.drain(&queue) { #expect($1.count == 10) }
         #expect(frames == 1)
-        queue.append([11, 0, 0, 0] + [UInt8](repeating: 1, count: 11))
+        queue.append(Self.encoded([[UInt8](repeating: 1, count: 11)]))
         #expect(refusal(codec, &queue) == FrameError.tooLong(sizeBytes: 11, maximumSizeBytes: 10))
-    }
-
-    @Test("zeros are not frames")
-    func zeros() {
-        var queue = ByteQueue()
-        queue.append([0, 0, 0, 0, 0, 0, 0, 0])
-        #expect(refusal(FrameCodec(), &queue) == FrameError.empty)
     }
 
     @Test("frames before a bad one are delivered")
     func goodBeforeBad() {
         var queue = ByteQueue()
-        queue.append([1, 0, 0, 0, 42, 0, 0, 0, 0])
+        queue.append(Self.encoded([[42]]) + [UInt8](repeating: 0, count: 12))
         var found: [[UInt8]] = []
-        #expect(refusal(FrameCodec(), &queue) { found.append($0) } == .empty)
+        #expect(refusal(FrameCodec(), &queue) { found.append($0) } == .damaged)
         #expect(found == [[42]])
     }
 
@@ -145,15 +133,15 @@ struct FrameCodecTests {
         for _ in 0..<2_000 {
             var queue = ByteQueue()
             var bytes = generator.bytes(Int.random(in: 0...200, using: &generator))
-            // Half of the time with a plausible length, so that payloads are read too.
-            if bytes.count > 4, Bool.random(using: &generator) { bytes.replaceSubrange(1..<4, with: [0, 0, 0]) }
+            // Half of the time after a valid frame, so that payloads are read too.
+            if !bytes.isEmpty, Bool.random(using: &generator) { bytes = Self.encoded([bytes]) + bytes }
             let total = bytes.count
             queue.append(bytes)
             var delivered = 0
             do {
-                try codec.drain(&queue) { payload in
+                try codec.drain(&queue) { _, payload in
                     #expect((1...1000).contains(payload.count))
-                    delivered += 4 + payload.count
+                    delivered += 12 + payload.count
                 }
             } catch {}
             let left = queue.count
@@ -164,7 +152,7 @@ struct FrameCodecTests {
     @Test("a full send buffer refuses a frame as a whole")
     func sendBound() {
         let codec = FrameCodec()
-        var buffer = SendBuffer(limitBytes: 20)
+        var buffer = SendBuffer(limitBytes: 36)
         let answers = [
             codec.append([1, 2, 3, 4, 5, 6], to: &buffer),
             codec.append([1, 2, 3, 4, 5, 6], to: &buffer),
@@ -173,7 +161,7 @@ struct FrameCodecTests {
         ]
         #expect(answers == [true, true, false, false])
         let count = buffer.count
-        #expect(count == 20)
+        #expect(count == 36)
     }
 }
 
@@ -184,7 +172,7 @@ private func refusal(
     _ found: ([UInt8]) -> Void = { _ in }
 ) -> FrameError? {
     do {
-        try codec.drain(&queue) { found(Array($0)) }
+        try codec.drain(&queue) { found(Array($1)) }
         return nil
     } catch {
         return error

@@ -20,7 +20,7 @@ struct GreetingTests {
 
     @Test("a greeting is read as it was written, with and without a refusal")
     func roundTrip() throws {
-        #expect(Self.hello.encode() == Array("CONCLAVE".utf8) + [3, 0, 0, 0, 9, 0, 0, 0, 1, 2, 3])
+        #expect(Self.hello.encode() == Array("CONCLAVE".utf8) + [9, 0, 0, 0, 9, 0, 0, 0, 1, 2, 3])
         for refusal in [nil, .badMagic, .version, .other, Self.tooBusy] as [LinkRefusal?] {
             let received = try #require(try Self.decode(Self.hello.encode(refusal: refusal)))
             #expect(received.introduction == [1, 2, 3] && received.versions == ProtocolVersion.spoken)
@@ -42,24 +42,17 @@ struct GreetingTests {
         #expect(throws: LinkRefusal.badMagic) { try Self.decode(Array("CONCLAVX".utf8)) }
     }
 
-    @Test("two sides speak the newest version that both know")
+    @Test("a greeting is read if the two ranges have a version in common")
     func commonVersion() throws {
-        func common(_ a: ClosedRange<UInt16>, _ b: ClosedRange<UInt16>) throws -> UInt16? {
-            let sides = [a, b].map { Greeting([], versions: Self.versions($0)) }
-            let first = try Self.decode(sides[1].encode(), sides[0]).flatMap { sides[0].commonVersion(with: $0) }
-            let second = try Self.decode(sides[0].encode(), sides[1]).flatMap { sides[1].commonVersion(with: $0) }
-            #expect(first == second)
-            return first?.rawValue
+        for versions in [3...9, 9...9, 9...10] as [ClosedRange<UInt16>] {
+            let other = Greeting([1, 2, 3], versions: Self.versions(versions))
+            #expect(try Self.decode(other.encode())?.versions == other.versions)
         }
-        #expect(try common(3...4, 3...4) == 4)
-        #expect(try common(3...3, 3...4) == 3)
-        #expect(try common(4...5, 3...4) == 4)
-        #expect(throws: LinkRefusal.version) { try common(3...3, 4...5) }
     }
 
     @Test("without a common version a greeting is refused before the rest is read")
     func version() {
-        for versions in [2...2, 98...99] as [ClosedRange<UInt16>] {
+        for versions in [3...8, 98...99] as [ClosedRange<UInt16>] {
             let other = Greeting([1, 2, 3], versions: Self.versions(versions))
             #expect(throws: LinkRefusal.version) { try Self.decode(Array(other.encode()[..<14])) }
         }

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Pieces, marks and the window of a link", .admitted(.alone))
 struct LinkSenderTests {
-    private static let codec = FrameCodec().speaking(.v6)
+    private static let codec = FrameCodec()
     private static let peerTimeout = Duration.milliseconds(600)
 
     /// Both ends of a link, and between them a queue without a limit. Time passes in steps of 1 ms.
@@ -109,22 +109,10 @@ struct LinkSenderTests {
         #expect(path.frames.map(\.count) == [2000, 33_000, 33_000, 33_000])
     }
 
-    @Test("a peer of version 5 gets whole frames and no marks")
-    func olderPeer() throws {
-        let codec = FrameCodec().speaking(.v5)
-        var sender = LinkSender(codec, peerTimeout: Self.peerTimeout)
-        var buffer = SendBuffer()
-        _ = sender.send([UInt8](repeating: 7, count: 100_000), to: &buffer, at: 0)
-        _ = sender.sendUrgent([1], to: &buffer)
-        var sizes: [Int] = []
-        try codec.drain(&buffer.queue) { sizes.append($0.count) }
-        #expect(sizes == [100_000, 1])
-    }
-
     @Test("garbage in valid parts gives no frame above the limit, and confirms nothing")
     func garbage() {
         var random = TestRandom.seeded()
-        let codec = FrameCodec(maximumSizeBytes: 20).speaking(.v6)
+        let codec = FrameCodec(maximumSizeBytes: 20)
         let kinds: [FrameKind] = [.whole, .piece, .piece, .lastPiece, .mark]
         var longest = 0
         var refusals = 0

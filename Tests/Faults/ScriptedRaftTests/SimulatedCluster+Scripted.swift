@@ -99,7 +99,12 @@ extension SimulatedCluster<CountingMachine> {
 
     /// Puts a message into a server's mailbox, and runs nothing.
     func deliver(_ message: WireMessage, from: NodeID, to: NodeID) {
-        site.network.forge(WireCodec.encode(message), from: from, to: to)
+        let stamp = IdentityStamp(
+            stage: .empty,
+            incarnation: from.rawValue,
+            receiver: .recorded(incarnation: to.rawValue)
+        )
+        site.network.forge(WireCodec.encode(message, stamp: stamp), from: from, to: to)
     }
 
     // MARK: Passing time

@@ -99,16 +99,6 @@ private final class Wall: Sendable {
         #expect(try cluster.submit(command, to: .n1) == .success(Wall.right))
     }
 
-    @Test("among builds that compare no clocks, a server uses its own")
-    func olderBuilds() {
-        var comparison = ClockComparison()
-        comparison.follow(peers: [NodeID(2), NodeID(3)])
-        #expect(!comparison.hasMajority)
-        comparison.linked(NodeID(2), comparesClocks: false)
-        #expect(comparison.hasMajority)
-        #expect(comparison.bounds.offset(own: 5_000_000) == 5_000_000)
-    }
-
     @Test("slow messages neither move the time forward nor cause a report")
     func delays() {
         var comparison = ClockComparison()

@@ -83,12 +83,12 @@ struct ClusterIdentityTests {
         #expect(removed.hear(Server(5, identity: 7, voters: [4, 5], learners: [1]), leading: 9) == .accept)
     }
 
-    @Test("neither a deposed leader nor one of an older release changes the identity")
+    @Test("neither a deposed leader nor one without an identity changes the identity")
     func keepsIdentity() {
         var follower = Server(3)
         #expect(follower.hear(Server(2, identity: 7), leading: 3) == .accept)
         #expect(follower.hear(Server(1, identity: 8), leading: 2) == .accept)
-        #expect(follower.state.receive(nil, from: NodeID(1), .leads(Term(4))) == .accept)
+        #expect(follower.hear(Server(1), leading: 4) == .accept)
         #expect(follower.state.identity == 7)
     }
 
@@ -131,8 +131,12 @@ struct ClusterIdentityTests {
     @Test("P28: a founder that was met is refused with another data directory")
     func metBefore() {
         var follower = Server(3, recorded: []).state
-        for incarnation in [102, 202] as [UInt64] {
-            _ = follower.receive(nil, from: NodeID(2), sender: incarnation, .none)
+        for base in [100, 200] as [UInt64] {
+            _ = follower.receive(
+                Server(2, recorded: [], base: base).state.stamp(for: NodeID(3)),
+                from: NodeID(2),
+                .none
+            )
         }
         #expect(follower.refuses(NodeID(2), incarnation: 202, isInbound: false))
         #expect(!follower.refuses(NodeID(2), incarnation: 102, isInbound: false))
@@ -143,14 +147,6 @@ struct ClusterIdentityTests {
         var recorded = Server(2, identity: 7).state
         #expect(recorded.interpretRefusal(by: NodeID(3), incarnation: 103, isInbound: true) == .outdated)
         #expect(recorded.interpretRefusal(by: NodeID(3), incarnation: 103, isInbound: false) == .incarnation)
-    }
-
-    @Test("an added server of an older release counts only if its log shares no entry")
-    func olderRelease() {
-        var leader = Server(1, identity: 7, learners: [4]).state
-        #expect(leader.receive(nil, from: NodeID(4), .mayShareEntries) == .drop)
-        #expect(leader.receive(nil, from: NodeID(4), .sharesNoEntry) == .accept)
-        #expect(leader.receive(nil, from: NodeID(4), .mayShareEntries) == .accept)
     }
 
     @Test("a founder that was tried alone is told once that the others wait for it")

@@ -29,11 +29,12 @@ extension TestCluster<CountingMachine> {
         let handshake = Handshake(cluster: identity.cluster.number, node: id, incarnation: identity.incarnation)
         let configuration = TCPTransport.Configuration(handshake: handshake, peers: [target: address])
         let transport = try TCPTransport(listeningOn: .loopback(port: 0), configuration, events: events)
+        let stamp = IdentityStamp(stage: .empty, incarnation: identity.incarnation, receiver: .founder)
         let (changes, isUp) = AsyncStream.makeStream(of: Bool.self)
         try system.spawn("node") { Supervisor { try transport.start(under: $0, sink: Impostor(isUp: isUp)) } }
         for await isUp in changes {
             if !isUp { break }
-            transport.send(WireCodec.encode(message), to: target)
+            transport.send(WireCodec.encode(message, stamp: stamp), to: target)
             if thenGarbage { transport.send([99], to: target) }
         }
         await system.shutdown()
@@ -101,7 +102,7 @@ struct HostileFrameTests {
 
     /// Builds with protocol version 3 could be left in this state by such a frame. They could not elect a leader in a
     /// later term, because their frames had no room for it.
-    @Test("servers that are stuck in the last term of older builds elect a leader again")
+    @Test("servers that are stuck in the last term of protocol 3 elect a leader again")
     func poisonedDirectories() async throws {
         let cluster = try await TestCluster.overTCP(3)
         #expect(await cluster.count(7, on: NodeID(1)) == 1)

@@ -45,7 +45,10 @@ struct NetworkRefusalTests {
             steps.settle()
             return transport
         }
-        let frame = WireCodec.encode(.notMember(.zero))
+        let frame = WireCodec.encode(
+            .notMember(.zero),
+            stamp: IdentityStamp(stage: .empty, incarnation: 3, receiver: .founder)
+        )
         let refused = try place(1, isShut: false)
         let refuser = try place(2, isShut: true)
         for _ in 0..<3 {

@@ -118,24 +118,36 @@ struct WireCodecTests {
         }
     }
 
-    @Test("each message is decoded to the same value", arguments: samples)
-    func roundTrip(_ message: WireMessage) throws {
-        #expect(try decode(WireCodec.encode(message)) == message)
-    }
-
     private static let stamp = IdentityStamp(stage: .founded, identity: .max, incarnation: .max, receiver: .founder)
+
+    private func encode(_ message: WireMessage) -> [UInt8] { WireCodec.encode(message, stamp: Self.stamp) }
 
     @Test("each message keeps its value beside a stamp", arguments: samples)
     func stamped(_ message: WireMessage) throws {
-        let frame = WireCodec.encode(message, stamp: Self.stamp)
+        let frame = encode(message)
         #expect(try frame.withUnsafeBytes { try WireCodec.decodeStamped($0) } == (message, Self.stamp))
-        #expect(WireCodec.isPromise(frame) == WireCodec.isPromise(WireCodec.encode(message)))
-        guard case .raft = message else { return }
-        for count in frame.indices { #expect(throws: WireError.self) { try decode(Array(frame[..<count])) } }
+        let isPromise =
+            switch message {
+            case .raft(let raft):
+                switch raft.kind {
+                case .voteResponse, .appendAccepted: true
+                default: false
+                }
+            default: false
+            }
+        #expect(WireCodec.isPromise(frame) == isPromise)
     }
 
-    @Test("a stamp makes a heartbeat or a batch no longer", arguments: [0, 100])
-    func stampedSize(count: UInt64) throws {
+    @Test("a message has the bytes of protocol 9")
+    func layout() {
+        let stamp: [UInt8] = [2, 1] + [UInt8](repeating: 255, count: 16) + [1, 0, 0, 0, 0, 0, 0, 0, 0]
+        let vote = RaftMessage(from: NodeID(1), to: NodeID(2), term: Term(300), kind: .voteResponse(granted: true))
+        #expect(encode(.raft(vote)) == [0x84, 1, 2, 0xAC, 2, 1] + stamp)
+        #expect(encode(.notMember(LogIndex(5))) == [18, 5, 0, 0, 0, 0, 0, 0, 0] + stamp)
+    }
+
+    @Test("a heartbeat or a batch is small, also with large numbers", arguments: [0, 100])
+    func size(count: UInt64) throws {
         let last = LogPosition(index: LogIndex(1 << 51), term: Term(1000))
         let append = AppendEntries(
             previous: last,
@@ -145,32 +157,39 @@ struct WireCodecTests {
             session: ReplicationSession(1000)
         )
         let message = RaftMessage(from: NodeID(1), to: NodeID(2), term: last.term, kind: .appendEntries(append))
-        let frame = WireCodec.encode(.raft(message), stamp: Self.stamp)
-        #expect(try decode(frame) == .raft(message) && frame.count <= WireCodec.encode(.raft(message)).count)
+        let frame = encode(.raft(message))
+        #expect(try decode(frame) == .raft(message) && frame.count <= 69 + 13 * count)
     }
 
     @Test("a message that is cut anywhere or has an extra byte is refused", arguments: samples)
     func truncation(_ message: WireMessage) throws {
-        let frame = WireCodec.encode(message)
+        let frame = encode(message)
         for count in frame.indices {
-            #expect(throws: WireError.truncated) { try decode(Array(frame[..<count])) }
+            let error = #expect(throws: WireError.self) { try decode(Array(frame[..<count])) }
+            if case .raft = message, error == .badVarint { continue }
+            #expect(error == .truncated)
         }
         #expect(throws: WireError.trailingBytes(1)) { try decode(frame + [0]) }
     }
 
     @Test("a frame of an unknown kind is refused")
     func unknownKind() {
-        #expect(throws: WireError.unknownKind(99)) { try decode([99] + [UInt8](repeating: 0, count: 24)) }
+        // 4 is the kind of a vote without the bit for varints.
+        for kind in [99, 99 | 0x80, 4] as [UInt8] {
+            #expect(throws: WireError.unknownKind(kind & 0x7F)) {
+                try decode([kind] + [UInt8](repeating: 0, count: 24))
+            }
+        }
     }
 
     @Test("a refusal with an unknown reason is refused")
     func unknownRefusal() {
-        var frame = WireCodec.encode(
+        var frame = encode(
             .proposalRefused(
                 RefusedProposal(id: ProposalID(process: 1, sequence: 2), term: Term(3), reason: .overloaded)
             )
         )
-        frame[frame.count - 1] = 9
+        frame[frame.count - IdentityStamp.sizeBytes - 1] = 9
         #expect(throws: WireError.badRefusal) { try decode(frame) }
     }
 
@@ -187,7 +206,7 @@ struct WireCodecTests {
         func vote(_ index: UInt64, _ term: UInt64, in current: UInt64) -> [UInt8] {
             let last = LogPosition(index: LogIndex(index), term: Term(term))
             let kind = RaftMessage.Kind.voteRequest(last: last, isTransfer: false)
-            return WireCodec.encode(
+            return encode(
                 .raft(RaftMessage(from: NodeID(1), to: NodeID(2), term: Term(current), kind: kind))
             )
         }
@@ -213,7 +232,7 @@ struct WireCodecTests {
                 readRound: .zero,
                 session: .zero
             )
-            return WireCodec.encode(
+            return encode(
                 .raft(RaftMessage(from: NodeID(1), to: NodeID(2), term: Term(9), kind: .appendEntries(append)))
             )
         }
@@ -227,17 +246,18 @@ struct WireCodecTests {
 
     @Test("an impossible number of entries is refused before memory is allocated")
     func announcedEntries() {
-        var frame = WireCodec.encode(
+        var frame = encode(
             .raft(RaftMessage(from: NodeID(1), to: NodeID(2), term: Term(9), kind: .appendEntries(.emptyHeartbeat)))
         )
-        frame.replaceSubrange((frame.count - 4)..., with: [255, 255, 255, 255])
+        let count = frame.count - IdentityStamp.sizeBytes - 1
+        frame.replaceSubrange(count...count, with: [255, 255, 255, 255, 15])
         #expect(throws: WireError.truncated) { try decode(frame) }
     }
 
     @Test("an entry that is too long for the log is refused")
     func largePayload() throws {
         func frame(_ size: Int) -> [UInt8] {
-            WireCodec.encode(.proposal(ForwardedProposal(term: Term(1), payload: [UInt8](repeating: 0, count: size))))
+            encode(.proposal(ForwardedProposal(term: Term(1), payload: [UInt8](repeating: 0, count: size))))
         }
         let most = WriteAheadLog.maximumPayloadBytes
         _ = try decode(frame(most))
@@ -250,7 +270,7 @@ struct WireCodecTests {
         var refused = 0
         let frames = testSize(quick: 20_000, full: 100_000)
         for _ in 0..<frames {
-            var frame = WireCodec.encode(Self.samples[random.below(Self.samples.count)])
+            var frame = encode(Self.samples[random.below(Self.samples.count)])
             for _ in 0...random.below(4) where !frame.isEmpty {
                 let place = random.below(frame.count)
                 switch random.below(4) {
@@ -262,7 +282,7 @@ struct WireCodecTests {
             }
             do throws(WireError) {
                 let message = try decode(frame)
-                #expect(try decode(WireCodec.encode(message)) == message)
+                #expect(try decode(encode(message)) == message)
             } catch {
                 refused += 1
             }

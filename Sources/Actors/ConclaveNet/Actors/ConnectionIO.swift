@@ -13,7 +13,7 @@ package struct ConnectionLimits: Hashable, Sendable {
         readPerTurnBytes: Int = 256 * 1024,
         highWaterBytes: Int = 1024 * 1024,
         lowWaterBytes: Int = 256 * 1024,
-        sendBytes: Int = FrameCodec.defaultMaximumSizeBytes + FrameCodec.maximumHeaderSizeBytes
+        sendBytes: Int = FrameCodec.defaultMaximumSizeBytes + FrameCodec.headerSizeBytes
     ) {
         precondition(readPerTurnBytes > 0, "a turn must read something")
         precondition(
@@ -117,10 +117,7 @@ package final class ConnectionIO {
 
     package var isConnected: Bool { connectingTo == nil }
 
-    package func setUserTimeout(_ timeout: Duration) throws(SocketError) { try socket?.setUserTimeout(timeout) }
-
     package var remoteAddress: SocketAddress? { socket?.remoteAddress }
-    package var localAddress: SocketAddress? { socket?.localAddress }
 
     /// Ends the connection. Bytes that were not flushed are lost. Idempotent.
     package func close() {

@@ -1,4 +1,4 @@
-/// What a frame's payload is. All kinds but `whole` need `FrameCodec.hasParts`.
+/// What a frame's payload is.
 ///
 /// The raw value replaces the upper 12 bits of the frame's length. No whole frame is that long.
 package enum FrameKind: UInt32, Sendable {
@@ -11,7 +11,7 @@ package enum FrameKind: UInt32, Sendable {
 }
 
 extension FrameCodec {
-    static let markSizeBytes = maximumHeaderSizeBytes + 8
+    static let markSizeBytes = headerSizeBytes + 8
 
     /// Returns false and adds nothing if there is no space.
     func append(_ payload: ArraySlice<UInt8>, as kind: FrameKind, to buffer: inout SendBuffer) -> Bool {

@@ -8,7 +8,7 @@ package struct SendBuffer: ~Copyable {
     @usableFromInline var queue = ByteQueue()
 
     /// - Parameter limitBytes: the default is 64 MB and a frame header, so that the largest frame fits.
-    package init(limitBytes: Int = FrameCodec.defaultMaximumSizeBytes + FrameCodec.maximumHeaderSizeBytes) {
+    package init(limitBytes: Int = FrameCodec.defaultMaximumSizeBytes + FrameCodec.headerSizeBytes) {
         precondition(limitBytes > 0, "a send buffer needs space for at least one byte")
         self.limitBytes = limitBytes
     }

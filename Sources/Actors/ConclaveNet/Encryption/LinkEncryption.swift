@@ -7,7 +7,7 @@
 public enum LinkEncryption: String, Sendable, CaseIterable {
     /// All links are plain text. OpenSSL is not loaded.
     case off
-    /// Links are encrypted unless the other server has encryption off, or runs release 0.2.0 or older.
+    /// Links are encrypted unless the other server has encryption off.
     ///
     /// An attacker who can change the traffic can force plain text. Use this only on the way to or from `required`.
     case preferred

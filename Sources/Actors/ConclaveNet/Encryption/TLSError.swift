@@ -24,7 +24,8 @@ extension TLSError: CustomStringConvertible {
                 + "allow TLS 1.3 with a pre-shared key, AES-128-GCM, and X25519 or P-256. Or set OPENSSL_CONF to a "
                 + "file that does"
         case .unanswered:
-            "the other side closed the connection without answering TLS. If it runs release 0.2.0 or older, upgrade it"
+            "the other side closed the connection without answering TLS. "
+                + "If this repeats, check the address, or upgrade that server"
         case .handshake(let reason): "the TLS handshake failed: \(reason)"
         case .record(let reason): "encrypted bytes were changed on the way, or TLS failed: \(reason)"
         }

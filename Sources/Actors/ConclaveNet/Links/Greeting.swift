@@ -3,9 +3,6 @@
 /// All integers are little endian: magic (8 bytes), oldest protocol version that the sender speaks (2), verdict (2),
 /// newest such version (2), zero (2), and an introduction, whose size and meaning the owner of the link defines.
 ///
-/// Both sides state the versions they speak, and then speak the newest common one. Builds of version 3 know one version
-/// only. They write zero for the newest, ignore it when they read, and accept a sender that states 3 as its oldest.
-///
 /// The connecting side speaks first, with verdict 0. The accepting side answers. If it refuses, the verdict is the
 /// reason, and it closes. If the connecting side refuses the answer, it says so with a second greeting, and closes.
 package struct Greeting: Sendable {
@@ -40,11 +37,6 @@ package struct Greeting: Sendable {
 
     /// This greeting with an introduction of zeros, for refusing a peer that has not authenticated.
     var anonymous: Greeting { Greeting([UInt8](repeating: 0, count: introduction.count), versions: versions) }
-
-    /// The version to speak with the sender of `other`. Nil if there is no common one.
-    package func commonVersion(with other: Received) -> ProtocolVersion? {
-        versions.overlaps(other.versions) ? min(versions.upperBound, other.versions.upperBound) : nil
-    }
 }
 
 /// The reason why one side refuses a link.
@@ -65,7 +57,8 @@ package struct LinkRefusal: Error, Hashable, Sendable, CustomStringConvertible {
     )
     package static let version = LinkRefusal(
         2,
-        "the servers have no protocol version in common: upgrade the older server, one release at a time"
+        "the servers have no protocol version in common: upgrade the older server, one release at a time. "
+            + "Or stop all servers, and upgrade them together"
     )
     /// The other side refuses for a reason that this build does not know.
     package static let other = LinkRefusal(

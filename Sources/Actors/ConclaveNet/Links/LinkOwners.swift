@@ -12,13 +12,7 @@ package protocol PeerLinkOwner: Sendable {
     func interpret(_ refusal: LinkRefusal, by introduction: [UInt8]) -> LinkRefusal
 
     /// Frames sent from now on arrive at the peer with this introduction.
-    /// - Parameter local: this side's address on the connection.
-    func linkUp(
-        _ introduction: [UInt8],
-        speaking version: ProtocolVersion,
-        from local: SocketAddress?,
-        isEncrypted: Bool
-    )
+    func linkUp(_ introduction: [UInt8], isEncrypted: Bool)
 
     /// Frames sent from now on are dropped, and the last ones may be lost. Called once for each `linkUp`, in order.
     func linkDown(_ failure: LinkFailure, wasEncrypted: Bool)

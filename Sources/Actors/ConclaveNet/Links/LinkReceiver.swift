@@ -20,7 +20,7 @@ struct LinkReceiver {
         var mark: UInt64?
         var failure: LinkFailure?
         do throws(FrameError) {
-            try codec.drainParts(&queue) { kind, payload in
+            try codec.drain(&queue) { kind, payload in
                 guard failure == nil else { return }
                 do {
                     switch kind {

@@ -3,8 +3,7 @@ import Conclave
 /// Decides which bytes a link passes to the kernel, and when. A pure value, for one connection.
 ///
 /// Ordinary frames keep their order. They wait here while the `SendWindow` is full, and leave in pieces if they are
-/// large. Urgent frames leave at once, so they overtake the waiting ones. Before version 6 of the protocol there are no
-/// pieces and no marks, and all frames leave at once.
+/// large. Urgent frames leave at once, so they overtake the waiting ones.
 ///
 /// All times are in nanoseconds.
 struct LinkSender {
@@ -28,7 +27,6 @@ struct LinkSender {
 
     /// Returns false and drops the frame if the unsent bytes would exceed the buffer's limit.
     mutating func send(_ frame: [UInt8], to buffer: inout SendBuffer, at now: UInt64) -> Bool {
-        guard codec.hasParts else { return codec.append(frame, to: &buffer) }
         precondition(!frame.isEmpty && frame.count <= codec.maximumSizeBytes, "a frame has 1 to maximumSizeBytes bytes")
         if waiting.isEmpty, window.allowance(for: frame.count, at: now) == frame.count, codec.append(frame, to: &buffer)
         {
@@ -36,7 +34,7 @@ struct LinkSender {
             mark(&buffer, at: now)
             return true
         }
-        guard buffer.hasCapacity(for: waitingBytes + codec.headerSizeBytes + frame.count) else { return false }
+        guard buffer.hasCapacity(for: waitingBytes + FrameCodec.headerSizeBytes + frame.count) else { return false }
         waiting.append(frame)
         waitingBytes += frame.count
         release(to: &buffer, at: now)
@@ -70,7 +68,7 @@ struct LinkSender {
     mutating func read(_ queue: inout ByteQueue, at now: UInt64) throws(LinkFailure) {
         var isExpected = true
         do throws(FrameError) {
-            try codec.drainParts(&queue) { kind, payload in
+            try codec.drain(&queue) { kind, payload in
                 guard kind == .mark, let position = FrameCodec.position(ofMark: payload),
                     window.confirm(position, hasBacklog: hasWaitingFrames, at: now)
                 else { return isExpected = false }

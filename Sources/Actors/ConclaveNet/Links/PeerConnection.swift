@@ -40,7 +40,7 @@ package struct PeerConnection: Behavior {
         case proving(SecretExchange, deadline: ActorTimer)
         /// Waiting for the peer's greeting.
         case introducing(deadline: ActorTimer)
-        case open(AcceptedPeer, FrameCodec)
+        case open(AcceptedPeer)
         /// The connection was refused or has failed, and the owner has been notified.
         case ended
     }
@@ -104,7 +104,7 @@ package struct PeerConnection: Behavior {
         case .socketReady:
             let input = io.receive()
             read(context)
-            if case .open(_, let codec) = state, codec.hasChecksums { sendKeepalive(codec, context) }
+            if case .open = state { sendKeepalive(context) }
             switch input {
             case .open: break
             case .ended: end(.closed, context)
@@ -115,16 +115,16 @@ package struct PeerConnection: Behavior {
 
     package mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         configuration.unproven?.remove(context.myself)
-        if case .open(let peer, _) = state { peer.closed() }
+        if case .open(let peer) = state { peer.closed() }
         io.close()
     }
 
-    private mutating func sendKeepalive(_ codec: FrameCodec, _ context: borrowing Context<Message>) {
+    private mutating func sendKeepalive(_ context: borrowing Context<Message>) {
         silentChecks = 0
         let now = context.now.nanoseconds
         guard now >= keepaliveDueAt else { return }
         keepaliveDueAt = now + (peerTimeout / Self.keepalivesPerTimeout).nanoseconds
-        _ = codec.append([], to: &io.outgoing)
+        _ = configuration.codec.append([], to: &io.outgoing)
         do { try io.flush() } catch { end(.socket(error), context) }
     }
 
@@ -144,7 +144,8 @@ package struct PeerConnection: Behavior {
         }
         if case .proving(let exchange, let deadline) = state { readProof(exchange, deadline, context) }
         if case .introducing(let deadline) = state { readGreeting(deadline, context) }
-        guard case .open(let peer, let codec) = state else { return }
+        guard case .open(let peer) = state else { return }
+        let codec = configuration.codec
         if Greeting.begins(io.received.bytes) { return readRefusal(context) }
         let mark: UInt64?
         do { mark = try receiver.read(&io.received, codec, peer.receive) } catch { return end(error, context) }
@@ -239,13 +240,12 @@ package struct PeerConnection: Behavior {
             guard let offered = try greeting.decode(io.received.bytes) else { return }
             io.received.removeFirst(greeting.sizeBytes)
             self.offered = offered.introduction
-            guard let version = greeting.commonVersion(with: offered) else { throw .version }
             let peer = try owner.accept(offered.introduction, isEncrypted: io.isEncrypted)
             context.cancel(deadline)
-            state = .open(peer, configuration.codec.speaking(version))
+            state = .open(peer)
             send(greeting.encode(), context)
             peerTimeout = peer.peerTimeout ?? peerTimeout
-            if version.sendsKeepalives { check(context) } else { try? io.setUserTimeout(configuration.peerTimeout) }
+            check(context)
         } catch {
             // A program that does not speak this protocol would not understand the refusal.
             if error != .badMagic { send(greeting.encode(refusal: error), context) }
@@ -270,7 +270,7 @@ package struct PeerConnection: Behavior {
 
     private mutating func end(_ failure: LinkFailure, _ context: borrowing Context<Message>) {
         if case .ended = state { return }
-        if case .open(let peer, _) = state { peer.closed() }
+        if case .open(let peer) = state { peer.closed() }
         state = .ended
         io.close()
         owner.connectionEnded(offered, io.encryptionFailure.map(LinkFailure.encryption) ?? failure)

@@ -194,15 +194,6 @@ extension Socket {
         try set(.keepAlive(after: probing.idle, every: probing.interval, count: probing.count))
     }
 
-    /// Makes the kernel end the connection if the other side acknowledges nothing for about `timeout`.
-    ///
-    /// This takes at least 3 s on an idle connection. On macOS it takes longer if data is in flight.
-    package func setUserTimeout(_ timeout: Duration) throws(SocketError) {
-        let pause = Duration.seconds(min(max(timeout.components.seconds, 1), 3600))
-        try probeWhenIdle(Probing(after: pause, every: pause, count: 2))
-        try set(.userTimeout(timeout))
-    }
-
     /// See `SendQueueBudget`. Not for users' connections, which rely on what the kernel takes before a close.
     package func limitUnsentBytes(to bytes: Int) throws(SocketError) { try set(.unsentLimit(bytes: bytes)) }
 

@@ -15,12 +15,8 @@ struct ActorLinks: TransportSink {
     }
 
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
-        try received(frame, from: peer, incarnation: nil)
-    }
-
-    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID, incarnation: UInt64?) throws {
-        guard let bug else { return try sink.received(frame, from: peer, incarnation: incarnation) }
-        try bug.change(frame).withUnsafeBytes { try sink.received($0, from: peer, incarnation: incarnation) }
+        guard let bug else { return try sink.received(frame, from: peer) }
+        try bug.change(frame).withUnsafeBytes { try sink.received($0, from: peer) }
     }
 
     func bytesArrived(from peer: NodeID) { sink.bytesArrived(from: peer) }

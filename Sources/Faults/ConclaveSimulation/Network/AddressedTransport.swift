@@ -101,8 +101,8 @@ final class AddressedTransport: Transport {
         if let server = link(to: peer)?.server { carrier.send(frame, to: server) }
     }
 
-    func sendUrgent(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion) {
-        if let server = link(to: peer)?.server { carrier.sendUrgent(frame, to: server, since: version) }
+    func sendUrgent(_ frame: [UInt8], to peer: NodeID) {
+        if let server = link(to: peer)?.server { carrier.sendUrgent(frame, to: server) }
     }
 
     // MARK: Links
@@ -199,7 +199,6 @@ final class AddressedTransport: Transport {
         state.withLock { $0.links[peer]?.server = other.number }
         state.withLock { $0.links[peer]?.backoff.reset() }
         sink?.linkUp(peer, incarnation: other.handshake.incarnation)
-        sink?.link(to: peer, speaks: version(of: peer))
         if other.sink?.refusal(of: handshake, isInbound: false) == nil {
             other.state.withLock { $0.sources[handshake.node] = (self.address, handshake) }
         }
@@ -228,7 +227,7 @@ extension AddressedTransport: TransportSink {
 
     func received(_ frame: UnsafeRawBufferPointer, from server: NodeID) throws {
         guard let peer = state.withLock({ $0.accepted[server] }) else { return }
-        try sink?.received(frame, from: peer.node, incarnation: peer.incarnation)
+        try sink?.received(frame, from: peer.node)
     }
 
     func bytesArrived(from server: NodeID) { if let peer = id(of: server) { sink?.bytesArrived(from: peer) } }

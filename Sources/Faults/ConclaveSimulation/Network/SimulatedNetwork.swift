@@ -485,7 +485,7 @@ private final class SimulatedTransport: Transport {
         network.send(frame, isUrgent: false, from: peer, generation, to: receiver)
     }
 
-    func sendUrgent(_ frame: [UInt8], to receiver: NodeID, since version: ProtocolVersion) {
+    func sendUrgent(_ frame: [UInt8], to receiver: NodeID) {
         network.send(frame, isUrgent: true, from: peer, generation, to: receiver)
     }
 }

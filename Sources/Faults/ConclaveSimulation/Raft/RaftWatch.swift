@@ -390,10 +390,6 @@ final class WatchedTransport: Transport {
         try transport.start(under: context, sink: WatchedSink(id: id, sink: sink, watch: watch))
     }
 
-    func version(of peer: NodeID) -> ProtocolVersion {
-        watch.faultInjection.omitsIdentity ? .v8 : transport.version(of: peer)
-    }
-
     func incarnation(of peer: NodeID) -> UInt64? { transport.incarnation(of: peer) }
 
     func setPeers(_ peers: [NodeID: HostAddress]) { transport.setPeers(peers) }
@@ -404,9 +400,9 @@ final class WatchedTransport: Transport {
         transport.send(frame, to: receiver)
     }
 
-    func sendUrgent(_ frame: [UInt8], to receiver: NodeID, since version: ProtocolVersion) {
+    func sendUrgent(_ frame: [UInt8], to receiver: NodeID) {
         recordPromise(in: frame)
-        transport.sendUrgent(frame, to: receiver, since: version)
+        transport.sendUrgent(frame, to: receiver)
     }
 
     private func recordPromise(in frame: [UInt8]) {
@@ -433,7 +429,6 @@ private struct WatchedSink: TransportSink {
     }
 
     func trustsSource(of handshake: Handshake) -> Bool { sink.trustsSource(of: handshake) }
-    func link(to peer: NodeID, speaks version: ProtocolVersion) { sink.link(to: peer, speaks: version) }
     func linkUp(_ peer: NodeID, incarnation: UInt64) { sink.linkUp(peer, incarnation: incarnation) }
     func linkDown(_ peer: NodeID, _ reason: LinkFailure) { sink.linkDown(peer, reason) }
     func bytesArrived(from peer: NodeID) { sink.bytesArrived(from: peer) }

@@ -54,8 +54,6 @@ struct ClockComparison {
     private var unconfirmed: [NodeID: (sample: Sample, at: Int64)] = [:]
     /// Peers that have got an extra question in this round. On a slow link, each question would cause another.
     private var askedAgain: Set<NodeID> = []
-    /// Peers whose build does not compare clocks.
-    private var olderPeers: Set<NodeID> = []
 
     /// The offset on which a majority of the clocks last agreed.
     private var lastAgreed: Int64?
@@ -68,15 +66,6 @@ struct ClockComparison {
         self.peers = peers
         samples = samples.filter { peers.contains($0.key) }
         unconfirmed = unconfirmed.filter { peers.contains($0.key) }
-    }
-
-    mutating func linked(_ peer: NodeID, comparesClocks: Bool) {
-        if comparesClocks {
-            olderPeers.remove(peer)
-        } else {
-            samples[peer] = nil
-            _ = olderPeers.insert(peer)
-        }
     }
 
     mutating func beginRound() {
@@ -118,13 +107,10 @@ struct ClockComparison {
         return true
     }
 
-    /// Whether this server knows the clocks of a majority, apart from builds that tell none. Until then it cannot know
-    /// that its own clock is wrong.
+    /// Whether this server knows the clocks of a majority. Until then it cannot know that its own clock is wrong.
     var hasMajority: Bool { isMajority(samples.count) }
 
-    private func isMajority(_ sampleCount: Int) -> Bool {
-        1 + sampleCount + peers.count(where: olderPeers.contains) >= quorum
-    }
+    private func isMajority(_ sampleCount: Int) -> Bool { 1 + sampleCount >= quorum }
 
     private var fresh: [Sample] { samples.values.filter { $0.age < Self.freshRounds } }
 

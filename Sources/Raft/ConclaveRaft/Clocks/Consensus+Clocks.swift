@@ -41,18 +41,7 @@ extension Consensus {
         changeClocks { $0.follow(peers: peers) }
     }
 
-    /// Handles a link to a build whose protocol has neither clocks nor versions.
-    mutating func linkedToOlderBuild(_ peer: NodeID) {
-        changeClocks { $0.linked(peer, comparesClocks: false) }
-        receive(.reported(0, by: peer, isQuestion: false))
-    }
-
-    mutating func compareClock(withLinked peer: NodeID) {
-        changeClocks { $0.linked(peer, comparesClocks: true) }
-        askForTime(peer)
-    }
-
-    private func askForTime(_ peer: NodeID) {
+    func askForTime(_ peer: NodeID) {
         if let clock = clocks?.clock { send(clock, askedAt: clock.monotonic(), isQuestion: true, to: peer) }
     }
 

@@ -7,8 +7,6 @@ extension ClusterIdentity.Evidence {
         guard case .raft(let raft) = message else { return }
         switch raft.kind {
         case .appendEntries, .installSnapshot: self = .leads(raft.term)
-        case .appendRejected(_, let hint, _, _) where hint.index == .zero: self = .sharesNoEntry
-        case .appendRejected, .appendAccepted: self = .mayShareEntries
         default: break
         }
     }

@@ -30,7 +30,7 @@ struct PeerChecks: Sendable {
         if facts.configuration != core.configuration {
             let removed = facts.configuration.records.filter { core.configuration.record(of: $0.id) == nil }
             formerIncarnations = (formerIncarnations + removed.compactMap(\.incarnation)).suffix(Self.strangerLimit)
-            cluster.configurationChanged(to: core.configuration)
+            cluster.configurationChanged()
             directories.configurationChanged(to: core.configuration)
             advice.configurationChanged()
         }
@@ -40,19 +40,14 @@ struct PeerChecks: Sendable {
 
     func stamp(for peer: NodeID) -> IdentityStamp { cluster.stamp(for: peer, facts) }
 
-    /// - Parameters:
-    ///   - stamp: nil if the peer runs a release up to 0.6.0.
-    ///   - sender: the peer's incarnation, if it is known.
     mutating func receive(
-        _ stamp: IdentityStamp?,
+        _ stamp: IdentityStamp,
         from peer: NodeID,
-        sender: UInt64? = nil,
         _ evidence: ClusterIdentity.Evidence
     ) -> ClusterIdentity.Verdict {
-        let wasMember = sender.map(formerIncarnations.contains) == true
-        let verdict = cluster.receive(stamp, from: peer, wasMember: wasMember, evidence, facts)
+        let verdict = cluster.receive(stamp, from: peer, evidence, facts)
         guard verdict == .accept else { return verdict }
-        directories.frameAccepted(from: peer, sender: sender, facts)
+        directories.frameAccepted(from: peer, sender: stamp.incarnation, facts)
         advice.frameAccepted(from: peer)
         return .accept
     }

@@ -9,7 +9,7 @@ struct PeerDirectories: Sendable {
         metFounders = metFounders.filter { configuration.listing(of: $0.key) == .founder }
     }
 
-    mutating func frameAccepted(from peer: NodeID, sender: UInt64?, _ facts: CoreFacts) {
+    mutating func frameAccepted(from peer: NodeID, sender: UInt64, _ facts: CoreFacts) {
         guard facts.configuration.listing(of: peer) == .founder else { return }
         if facts.awaitsFounding || metFounders[peer] == nil { metFounders[peer] = sender }
     }

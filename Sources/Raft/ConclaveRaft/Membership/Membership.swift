@@ -85,7 +85,7 @@ struct Membership {
             addressBook.linkUp(peer, incarnation: incarnation)
             if peer == core.leaderToReach { followed = nil }
             core.peerConnected()
-            if let own { outbox.send(.introduction(introduction(own, for: peer)), to: peer) }
+            if let own { outbox.send(.introduction(own), to: peer) }
             // A joining server knows no voters. A founder would take its question for a confirmation.
             if core.awaitsFounding, core.configuration.voters.contains(peer) {
                 outbox.send(.hasNoLog(isQuestion: true), to: peer)
@@ -128,16 +128,6 @@ struct Membership {
         }
     }
 
-    /// An old server ignores a host name in the log, and prefers an introduction to the log. So it gets an IP address.
-    private func introduction(_ own: MemberRecord, for peer: NodeID) -> MemberRecord {
-        guard let name = try? HostAddress(own.peerAddress), name.numeric == nil,
-            let address = outbox.transport.numericAddress(for: peer)
-        else { return own }
-        var record = own
-        record.peerAddress = "\(address.with(port: name.port))"
-        return record
-    }
-
     private func unconfirmedFounders(_ core: RaftCore) -> [NodeID] {
         core.configuration.voters.filter { $0 != core.id && !emptyPeers.contains($0) }
     }
@@ -160,7 +150,7 @@ struct Membership {
         case .appendEntries, .installSnapshot:
             guard message.receiver == .founder, core.isEmptyJoiner, var own else { return }
             own.isToBePromoted = true
-            outbox.send(.introduction(introduction(own, for: message.from)), to: message.from)
+            outbox.send(.introduction(own), to: message.from)
         default: break
         }
     }
@@ -180,7 +170,7 @@ struct Membership {
     }
 
     /// A server that does not campaign gets no answer from `answerStranger`, so it sends a pre-vote request by itself.
-    /// The request names an empty log: no server grants it, and servers of all releases answer it.
+    /// The request names an empty log: no server grants it, but every server answers it.
     /// A joiner whose log does not name it asks in term zero.
     private func askAboutRemoval(_ core: RaftCore) {
         let standing = core.standing
@@ -188,7 +178,7 @@ struct Membership {
         let term = standing == .waiting ? .zero : core.term
         for member in core.configuration.members where member != core.id {
             // The member may have discarded this server's address, and needs it for the answer.
-            if let own { outbox.send(.introduction(introduction(own, for: member)), to: member) }
+            if let own { outbox.send(.introduction(own), to: member) }
             outbox.send(RaftMessage(from: core.id, to: member, term: term, kind: .preVoteRequest(last: .start)))
         }
     }
@@ -230,7 +220,7 @@ struct Membership {
         guard let own, let leader = core.leader, leader != own.id else { return }
         let written = core.configuration.record(of: own.id)
         guard written?.incarnation != own.incarnation || written?.clientAddress != own.clientAddress else { return }
-        outbox.send(.introduction(introduction(own, for: leader)), to: leader)
+        outbox.send(.introduction(own), to: leader)
     }
 
     mutating func leaderChanged(to leader: NodeID) { perform(administration.leaderChanged(to: leader)) }

@@ -58,8 +58,16 @@ public final class RaftNetwork: Sendable {
         state.withLock { $0.filter = filter }
     }
 
+    /// Forges a message, with a stamp that the receiver accepts.
     func deliver(_ message: WireMessage, from: NodeID, to: NodeID) {
-        carry(WireCodec.encode(message), from: from, to: to)
+        let stamp = state.withLock { state in
+            IdentityStamp(
+                stage: .empty,
+                incarnation: state.stations[from]?.handshake.incarnation ?? 0,
+                receiver: .recorded(incarnation: state.stations[to]?.handshake.incarnation ?? 0)
+            )
+        }
+        carry(WireCodec.encode(message, stamp: stamp), from: from, to: to)
     }
 
     /// Reports a broken connection to the sender. Its next message connects again.

@@ -15,8 +15,7 @@ extension RaftNode {
     ///
     /// Two clocks *agree* if they differ by at most 0.5 s. If no majority agrees, the last agreed time counts as one
     /// more clock. A node that has seen no agreement since its start takes the earliest clock. If all its round trips
-    /// took more than 0.5 s, its time may lag by one round trip. Nodes of release 0.1.0 compare no clocks, and count as
-    /// agreeing.
+    /// took more than 0.5 s, its time may lag by one round trip.
     ///
     /// - Parameter timeout: how long to wait for the clocks of a majority, after a start or a change of the voters.
     /// - Throws: `NotDone` after the timeout; `CancellationError`.

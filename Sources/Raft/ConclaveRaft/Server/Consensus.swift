@@ -82,7 +82,12 @@ struct Consensus: Behavior {
         leaderWait = LeaderWait(ticks: options.leaderWaitTicks)
         links = OpenLinks(connectsOnSend: outbox.transport.connectsOnSend)
         let unseen = options.ignoresUnseenFounders && core.term == .zero ? Set(core.configuration.members) : []
-        versions = VersionGate(id: core.id, version: codec.machineVersion, baseline: codec.baselineVersion, unseen: unseen)
+        versions = VersionGate(
+            id: core.id,
+            version: codec.machineVersion,
+            baseline: codec.baselineVersion,
+            unseen: unseen
+        )
         self.membership = membership
         self.outbox = outbox
         self.applier = applier
@@ -127,9 +132,6 @@ struct Consensus: Behavior {
         case .versions(let message): receive(message)
         case .clock(let reading, let peer): receive(reading, from: peer)
         case .diskFull(let peer, let takesDeletions): recordFullDisk(of: peer, takesDeletions: takesDeletions)
-        case .speaks(let peer, let version):
-            if !version.reportsClockAndMachineVersion { linkedToOlderBuild(peer) }
-            core.setTakesSingleChunks(!version.takesWindowOfChunks, of: peer)
         case .read(let completion): read(completion)
         case .reportProgress(let completion): reportProgress(to: completion)
         case .reportSilence(let reply): if let silence { reply(silence) }
@@ -315,7 +317,7 @@ struct Consensus: Behavior {
         let wasAwaited = peer == core.leader && lacksLinkToLeader
         links.add(peer)
         renewVersion(of: peer, isLinked: true)
-        compareClock(withLinked: peer)
+        askForTime(peer)
         passToMembership(.linkUp(peer, incarnation: incarnation))
         if wasAwaited { leaderFound() }
         publishStatus()
@@ -460,9 +462,6 @@ struct Consensus: Behavior {
     private func refuse(_ proposal: ForwardedProposal, _ reason: RefusedProposal.Reason, from peer: NodeID) {
         guard let id = ProposalHeader.id(of: proposal.payload) else { return }
         outbox.send(.proposalRefused(RefusedProposal(id: id, term: proposal.term, reason: reason)), to: peer)
-        // Older servers never get the refusal above, so send a fallback. Newer servers ignore the fallback.
-        guard reason.since > .v3 else { return }
-        outbox.send(.proposalRefused(RefusedProposal(id: id, term: proposal.term, reason: .overloaded)), to: peer)
     }
 
     /// Handles the refusal of a forwarded command. Fails the command, unless a later leader may accept it.

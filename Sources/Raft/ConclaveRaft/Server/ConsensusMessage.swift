@@ -13,8 +13,6 @@ enum ConsensusMessage: RoutineMessage, Sendable {
     case versions(VersionMessage)
     case clock(ClockReading, from: NodeID)
     case diskFull(NodeID, takesDeletions: Bool)
-    /// Follows `linkUp` if the peer may run another build.
-    case speaks(NodeID, ProtocolVersion)
     case read(Completion)
     case reportProgress(ProgressCompletion)
     case reportSilence(@Sendable (PeerSilence) -> Void)

@@ -16,19 +16,13 @@ struct Outbox: Sendable {
     }
 
     func send(_ message: WireMessage, to server: NodeID) {
-        let isStamped = transport.version(of: server).stampsIdentity
-        var stamp = isStamped ? checks.state.withLock { $0.stamp(for: server) } : nil
+        var stamp = checks.state.withLock { $0.stamp(for: server) }
         if case .raft(let raft) = message, let receiver = raft.receiver {
-            // A server of release 0.7.0 or older would handle a message for another directory.
+            // Not every server of protocol 9 checks the receiver of a message (rule P43).
             guard receiver.allows(transport.incarnation(of: server)) else { return }
-            stamp?.receiver = receiver
+            stamp.receiver = receiver
         }
         let frame = WireCodec.encode(message, stamp: stamp)
-        let since = stamp == nil ? message.since : max(message.since, .v9)
-        if message.isUrgent {
-            transport.sendUrgent(frame, to: server, since: since)
-        } else {
-            transport.send(frame, to: server, since: since)
-        }
+        if message.isUrgent { transport.sendUrgent(frame, to: server) } else { transport.send(frame, to: server) }
     }
 }

@@ -44,7 +44,7 @@ extension Consensus {
     /// Why this server must not append or forward a command that needs this version. Nil if it may.
     mutating func gap(toVersion needed: UInt32) -> VersionGap? {
         guard needed > 0 else { return nil }
-        // A follower checks the leader, because a build without versions closes the link on such a command.
+        // A follower knows only the leader's version. The leader checks all members.
         var members: [NodeID] { core.role == .leader ? core.configuration.members : core.leader.map { [$0] } ?? [] }
         guard let gap = versions.gap(needed: needed, inUse: status.versionInUse, members: members) else { return nil }
         // The question or its answer may have been lost.
@@ -55,8 +55,6 @@ extension Consensus {
     func refuse(_ proposal: ForwardedProposal, _ gap: VersionGap, from peer: NodeID) {
         guard let id = ProposalHeader.id(of: proposal.payload) else { return }
         outbox.send(.notAdmitted(id, proposal.term, gap), to: peer)
-        // Older servers never get the refusal above. Newer servers ignore this one.
-        outbox.send(.proposalRefused(RefusedProposal(id: id, term: proposal.term, reason: .overloaded)), to: peer)
     }
 
     private func askForVersion(of peer: NodeID) {

@@ -1,4 +1,3 @@
-import ConclaveNet
 package import RaftCore
 
 /// A command that a follower forwards to its leader.
@@ -20,14 +19,6 @@ package struct RefusedProposal: Hashable, Sendable {
         case diskFull = 3
         /// The leader has reached its memory limit, and the command does not free memory.
         case outOfMemory = 4
-
-        /// The first protocol version with this reason.
-        var since: ProtocolVersion {
-            switch self {
-            case .notLeading, .overloaded: .v3
-            case .diskFull, .outOfMemory: .v4
-            }
-        }
     }
 
     package var id: ProposalID
@@ -61,22 +52,6 @@ package enum WireMessage: Hashable, Sendable {
     case diskFull(takesDeletions: Bool)
 }
 
-extension WireMessage {
-    /// The protocol version that introduced this message. Older servers never receive it. Add new kinds here.
-    var since: ProtocolVersion {
-        switch self {
-        case .proposalRefused(let refused): refused.reason.since
-        case .diskFull: .v7
-        case .machineVersion, .notAdmitted, .clock, .answer(_, .notAdmitted): .v6
-        case .request(_, .progress): .v5
-        case .request, .answer: .v4
-        case .raft(let message): if case .acknowledged = message.kind { .v4 } else { .v3 }
-        case .hasNoLog: .v4
-        default: .v3
-        }
-    }
-}
-
 package enum WireError: Error, Hashable, Sendable {
     case truncated
     case trailingBytes(Int)
@@ -99,12 +74,12 @@ package enum WireError: Error, Hashable, Sendable {
     case badVarint
 }
 
-/// The encoding, little endian: kind (1), from (8), to (8), term (8), then the fields of the kind in order. An optional
-/// starts with a byte that is 0 or 1. Entries are encoded as a count (4), then each entry's term (8), kind (1),
-/// size (4) and payload. Their indexes follow from the previous position.
+/// The encoding, little endian: the kind (1), its fields in order, and an `IdentityStamp`. An optional starts with a
+/// byte that is 0 or 1.
 ///
-/// From protocol 9, an `IdentityStamp` follows the message. A `RaftMessage` then has `varintBit` in its kind, and its
-/// numbers are varints. That makes up for the stamp, because heartbeats alone can take half of a thin link.
+/// A `RaftMessage` has `varintBit` in its kind, and begins with its sender, receiver and term. Its numbers are varints,
+/// because heartbeats alone can take half of a thin link. Entries are encoded as a count, then each entry's term, kind,
+/// size and payload. Their indexes follow from the previous position.
 package enum WireCodec {
     private enum Kind {
         static let preVoteRequest: UInt8 = 1
@@ -139,9 +114,15 @@ package enum WireCodec {
 
     private static let varintBit: UInt8 = 0x80
 
-    package static func encode(_ message: WireMessage) -> [UInt8] {
+    static func encode(_ message: WireMessage, stamp: IdentityStamp) -> [UInt8] {
+        var writer = WireWriter(continuing: encode(message))
+        writer.put(stamp)
+        return writer.bytes
+    }
+
+    private static func encode(_ message: WireMessage) -> [UInt8] {
         switch message {
-        case .raft(let message): encode(message, usesVarints: false)
+        case .raft(let message): encode(message)
         case .proposal(let proposal):
             encoded(kind: Kind.proposal, reserving: proposal.payload.count + 16) { writer in
                 writer.put(proposal.term.rawValue)
@@ -186,14 +167,6 @@ package enum WireCodec {
         }
     }
 
-    static func encode(_ message: WireMessage, stamp: IdentityStamp?) -> [UInt8] {
-        guard let stamp else { return encode(message) }
-        let bytes = if case .raft(let message) = message { encode(message, usesVarints: true) } else { encode(message) }
-        var writer = WireWriter(continuing: consume bytes)
-        writer.put(stamp)
-        return writer.bytes
-    }
-
     private static func encode(_ request: RemoteRequest, id: UInt64) -> [UInt8] {
         let (code, bytes): (UInt8, [UInt8]) =
             switch request {
@@ -212,7 +185,7 @@ package enum WireCodec {
         let (code, bytes): (UInt8, [UInt8]) =
             switch answer {
             case .response(let bytes): (0, bytes)
-            // No reason byte: early builds of this protocol version know only this reason.
+            // On the wire, a missing reason means this one.
             case .notDone(.noLeader): (1, [])
             case .notDone(let refusal): (1, [refusal.rawValue])
             case .unknown: (2, [])
@@ -233,8 +206,8 @@ package enum WireCodec {
         return kind == Kind.voteResponse || kind == Kind.appendAccepted
     }
 
-    private static func encode(_ message: RaftMessage, usesVarints: Bool) -> [UInt8] {
-        let header = (from: message.from, to: message.to, term: message.term, usesVarints: usesVarints)
+    private static func encode(_ message: RaftMessage) -> [UInt8] {
+        let header = (from: message.from, to: message.to, term: message.term)
         return switch message.kind {
         case .preVoteRequest(let last): encoded(header, Kind.preVoteRequest) { $0.put(last) }
         case .preVoteResponse(let granted, let campaignTerm):
@@ -298,13 +271,13 @@ package enum WireCodec {
     }
 
     private static func encoded(
-        _ header: (from: NodeID, to: NodeID, term: Term, usesVarints: Bool),
+        _ header: (from: NodeID, to: NodeID, term: Term),
         _ kind: UInt8,
         reserving size: Int = 64,
         _ body: (inout WireWriter) -> Void
     ) -> [UInt8] {
-        encoded(kind: header.usesVarints ? kind | varintBit : kind, reserving: size + 25) { writer in
-            writer.usesVarints = header.usesVarints
+        encoded(kind: kind | varintBit, reserving: size + 25) { writer in
+            writer.usesVarints = true
             writer.put(header.from.rawValue)
             writer.put(header.to.rawValue)
             writer.put(header.term.rawValue)
@@ -327,7 +300,7 @@ package enum WireCodec {
     }
 
     static func decodeStamped(_ frame: UnsafeRawBufferPointer) throws(WireError)
-        -> (message: WireMessage, stamp: IdentityStamp?)
+        -> (message: WireMessage, stamp: IdentityStamp)
     {
         var reader = WireReader(frame)
         let kind: UInt8 = try reader.take()
@@ -359,16 +332,16 @@ package enum WireCodec {
             let request: UInt64 = try reader.take()
             message = .adminReply(request, try reader.takeAdminError())
         default:
-            reader.usesVarints = kind & varintBit != 0
+            guard kind & varintBit != 0 else { throw .unknownKind(kind) }
+            reader.usesVarints = true
             let from = NodeID(try reader.take())
             let to = NodeID(try reader.take())
             let term = try reader.takeTerm()
             reader.latestTerm = term
             message = .raft(RaftMessage(from: from, to: to, term: term, kind: try decode(kind & ~varintBit, &reader)))
-            if reader.usesVarints, reader.remaining < IdentityStamp.sizeBytes { throw .truncated }
             reader.usesVarints = false
         }
-        let stamp: IdentityStamp? = reader.remaining == IdentityStamp.sizeBytes ? try reader.takeStamp() : nil
+        let stamp = try reader.takeStamp()
         guard reader.remaining == 0 else { throw .trailingBytes(reader.remaining) }
         return (message, stamp)
     }

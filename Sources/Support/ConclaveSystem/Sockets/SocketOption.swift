@@ -11,8 +11,6 @@ package enum SocketOption {
     case noDelay
     /// Probes an idle connection, and ends it after `count` probes without an answer. The times count whole seconds.
     case keepAlive(after: Duration, every: Duration, count: Int32)
-    /// Ends the connection if sent data is not acknowledged for this time, at most an hour. Has no effect on macOS.
-    case userTimeout(Duration)
     /// The kernel takes no more output while this much is unsent. Bytes in flight do not count. Only Linux has it.
     case unsentLimit(bytes: Int)
     /// Keeps the kernel's buffer for input at its size, or lets it grow again. Only Linux has it, from 5.15 on.
@@ -37,7 +35,6 @@ extension FileDescriptor {
             #endif
             try set(tcp, TCP_KEEPINTVL, to: Int32(interval.components.seconds))
             try set(tcp, TCP_KEEPCNT, to: count)
-        case .userTimeout(let timeout): try setUserTimeout(timeout)
         case .unsentLimit(let bytes): try setUnsentLimit(bytes)
         case .receiveBufferLock(let isLocked): try setReceiveBufferLock(isLocked)
         case .blockingTimeout(let seconds):
@@ -78,14 +75,6 @@ extension FileDescriptor {
     }
 
     func turnOn(_ level: Int32, _ name: Int32) throws(Errno) { try set(level, name, to: Int32(1)) }
-
-    private func setUserTimeout(_ timeout: Duration) throws(Errno) {
-        #if os(Linux)
-            guard Platform.usesLinuxFeatures else { return }
-            let milliseconds = Int32(max(1, min(timeout / .milliseconds(1), 3_600_000)))
-            try set(Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, to: milliseconds)
-        #endif
-    }
 
     private func setUnsentLimit(_ bytes: Int) throws(Errno) {
         #if os(Linux)

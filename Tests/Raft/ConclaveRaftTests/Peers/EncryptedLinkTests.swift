@@ -88,9 +88,8 @@ extension Loopback {
             await accepting.stop()
         }
 
-        // Servers of release 0.2.0 close the connection when they see TLS.
-        @Test("only a preferring link answers a closed connection with plain text", arguments: [false, true])
-        func olderServer(isRequired: Bool) async throws {
+        @Test("a closed connection never leads to plain text", arguments: [false, true])
+        func closedConnection(isRequired: Bool) async throws {
             let listener = try Socket.listen(on: .loopback(port: 0))
             let address = try #require(listener.localAddress)
             let connecting = try server(2, isRequired ? .required : .preferred, peers: [NodeID(1): address])
@@ -102,7 +101,7 @@ extension Loopback {
                 firstBytes += receive(4096, on: socket).1.prefix(1)
                 socket.shutdown()
             }
-            #expect(firstBytes == [0x16, isRequired ? 0x16 : UInt8(ascii: "C"), 0x16])
+            #expect(firstBytes == [0x16, 0x16, 0x16])
             await connecting.stop()
         }
 

@@ -10,10 +10,10 @@ import Testing
 extension Loopback {
     @Suite("Garbage on the peer port")
     struct GarbageTests {
-        /// A connection from peer 2 of version 3, whose frames have no checksums.
+        /// A connection from peer 2.
         private static func introduced(to server: CarryingServer) throws -> RawClient {
             let client = try RawClient(to: server.address)
-            _ = send(HandshakeTests.oldHello, on: client.socket)
+            _ = send(HandshakeTests.hello.greeting().encode(), on: client.socket)
             blockUntilReady(client.socket, for: .readable)
             #expect(receive(HandshakeTests.sizeBytes, on: client.socket).1.count == HandshakeTests.sizeBytes)
             return client
@@ -46,7 +46,7 @@ extension Loopback {
         func badPayload() async throws {
             let server = try Self.server()
             let client = try Self.introduced(to: server)
-            _ = send([1, 0, 0, 0, 5, 1, 0, 0, 0, CollectingSink.nonsense, 1, 0, 0, 0, 6], on: client.socket)
+            _ = send(framesWithChecksums([[5], [CollectingSink.nonsense], [6]]), on: client.socket)
             #expect(client.untilClosed() == [])
             #expect(await server.sink.inbox.next() == .frame([5], from: NodeID(2)))
             guard case .badPayload(let error) = await Self.ending(server), error is BadPayload else {
@@ -60,7 +60,7 @@ extension Loopback {
         func halfFrame() async throws {
             let server = try Self.server()
             let client = try Self.introduced(to: server)
-            _ = send([10, 0, 0, 0, 1, 2, 3], on: client.socket)
+            _ = send(Array(framesWithChecksums([Array(1...10)]).dropLast(7)), on: client.socket)
             client.socket.shutdown()
             guard case .closed = await Self.ending(server) else {
                 Issue.record("not reported as closed")
@@ -97,7 +97,7 @@ extension Loopback {
                 #expect(residentBytes() < memory + 8 * 1024 * 1024)
 
                 let client = try Self.introduced(to: server)
-                _ = send([2, 0, 0, 0, 7, 7], on: client.socket)
+                _ = send(framesWithChecksums([[7, 7]]), on: client.socket)
                 _ = await server.sink.inbox.first { $0 == .frame([7, 7], from: NodeID(2)) ? true : nil }
                 await server.stop()
             }
@@ -113,7 +113,7 @@ extension Loopback {
                 var garbage = generator.bytes(Int.random(in: 1...20_000, using: &generator))
                 if round % 2 == 1 {
                     // A valid frame, then a length above the limit.
-                    garbage.replaceSubrange(0..<1, with: [1, 0, 0, 0, 5, 0xFF, 0xFF, 0xFF, 0xFF])
+                    garbage.replaceSubrange(0..<1, with: framesWithChecksums([[5]]) + [0xFF, 0xFF, 0xFF, 0xFF])
                 }
                 _ = send(garbage, on: client.socket)
                 client.socket.shutdown()

@@ -40,19 +40,12 @@ struct HandshakeTests {
         }
     }
 
-    /// `hello` as a build that speaks only version 3 writes it.
-    static let oldHello: [UInt8] =
-        Array("CONCLAVE".utf8) + [3, 0, 0, 0, 0, 0, 0, 0]
-        + [0xEF, 0xCD, 0xAB, 0x89, 0x67, 0x45, 0x23, 0x01, 0x10, 0x32, 0x54, 0x76, 0x98, 0xBA, 0xDC, 0xFE]
-        + [2, 0, 0, 0, 0, 0, 0, 0, 77, 0, 0, 0, 0, 0, 0, 0] + [UInt8](repeating: 0, count: 32)
-
-    @Test("a handshake of version 3 is read, and a build of version 3 reads ours")
-    func previousVersion() throws {
-        let old = try #require(try Self.decode(Self.oldHello))
-        #expect(old.versions == .v3 ... .v3 && old.refusal == nil && Handshake(old.introduction) == Self.hello)
-        // All that a server of version 3 looks at.
-        let ours = Self.hello.greeting().encode()
-        #expect(ours[..<12] == Self.oldHello[..<12] && ours[16...] == Self.oldHello[16...])
+    @Test("a handshake has the bytes of protocol 9")
+    func layout() {
+        var bytes = Array("CONCLAVE".utf8) + [9, 0, 0, 0, 9, 0, 0, 0]
+        bytes += [0xEF, 0xCD, 0xAB, 0x89, 0x67, 0x45, 0x23, 0x01, 0x10, 0x32, 0x54, 0x76, 0x98, 0xBA, 0xDC, 0xFE]
+        bytes += [2, 0, 0, 0, 0, 0, 0, 0, 77, 0, 0, 0, 0, 0, 0, 0] + [UInt8](repeating: 0, count: 32)
+        #expect(Self.hello.greeting().encode() == bytes)
     }
 
     @Test("servers with different times refuse each other if either grants leases")

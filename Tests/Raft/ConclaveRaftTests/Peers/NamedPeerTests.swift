@@ -155,22 +155,6 @@ extension Loopback {
             for server in [first, old, new] { await server.stop() }
         }
 
-        @Test("only a peer that cannot resolve names is given this server's IP address")
-        func oldPeer() async throws {
-            for newest in [ProtocolVersion.v5, .v6] {
-                let peer = try CarryingServer(2, peers: [:]) {
-                    $0.versions = ProtocolVersion.v3...newest
-                    $0.acceptsStrangers = true
-                }
-                let first = try CarryingServer(1, peers: [NodeID(2): peer.address])
-                #expect(await first.sink.inbox.next() == .up(NodeID(2)))
-                let expected: SocketAddress? = newest == .v5 ? first.address : nil
-                #expect(first.numericAddress(for: 2) == expected)
-                await first.stop()
-                await peer.stop()
-            }
-        }
-
         @Test("a link tries all addresses of a name, also while the name server hangs")
         func severalAddresses() async throws {
             let wrong = try server(3)

@@ -13,17 +13,14 @@ extension Loopback {
         private static let keepalive = framesWithChecksums([[]])
 
         /// A server 1 with a link to a socket of the test, which acts as peer 2.
-        private static func linked(
-            _ clock: TestClock,
-            versions: ClosedRange<ProtocolVersion> = ProtocolVersion.spoken
-        ) async throws -> (CarryingServer, Socket) {
+        private static func linked(_ clock: TestClock) async throws -> (CarryingServer, Socket) {
             let listener = try Socket.listen(on: .loopback(port: 0))
             let a = try CarryingServer(1, peers: [NodeID(2): try #require(listener.localAddress)], clock: clock)
             blockUntilReady(listener, for: .readable)
             guard case .accepted(let accepted) = listener.accept() else { throw SocketError(.accept, code: 0) }
             blockUntilReady(accepted, for: .readable)
             #expect(receive(HandshakeTests.sizeBytes, on: accepted).1.count == HandshakeTests.sizeBytes)
-            let greeting = HandshakeTests.hello.greeting(versions: versions).encode()
+            let greeting = HandshakeTests.hello.greeting().encode()
             #expect(send(greeting, on: accepted) == .bytes(HandshakeTests.sizeBytes))
             #expect(await a.sink.inbox.next() == .up(NodeID(2)))
             return (a, accepted)
@@ -85,10 +82,10 @@ extension Loopback {
             await a.stop()
         }
 
-        @Test("a link with a backlog reads keepalive frames", arguments: [ProtocolVersion.v5, .v6])
-        func backlog(version: ProtocolVersion) async throws {
+        @Test("a link with a backlog reads keepalive frames")
+        func backlog() async throws {
             let clock = TestClock()
-            let (a, accepted) = try await Self.linked(clock, versions: .v3...version)
+            let (a, accepted) = try await Self.linked(clock)
             // More than the kernel's buffers hold.
             a.send([UInt8](repeating: 7, count: 30_000_000), to: 2)
             var count = 0

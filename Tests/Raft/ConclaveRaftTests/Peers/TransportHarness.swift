@@ -14,9 +14,9 @@ import Testing
 @Suite("Loopback", .admitted(.realTime), .timeLimit(.minutes(2)))
 enum Loopback {}
 
-/// The bytes of frames as version 4 of the protocol writes them.
+/// The bytes of frames on a link.
 func framesWithChecksums(_ payloads: [[UInt8]]) -> [UInt8] {
-    let codec = FrameCodec(hasChecksums: true)
+    let codec = FrameCodec()
     var buffer = SendBuffer()
     for payload in payloads where !codec.append(payload, to: &buffer) { preconditionFailure("the buffer is full") }
     return Array(buffer.bytes)
@@ -105,14 +105,6 @@ final class CarryingServer: Sendable {
     func redial(_ peer: NodeID) { _ = transport.withLock { $0 }?.redial(peer) }
 
     func send(_ frame: [UInt8], to peer: UInt64) { transport.withLock { $0 }?.send(frame, to: NodeID(peer)) }
-
-    func send(_ frame: [UInt8], to peer: UInt64, since version: ProtocolVersion) {
-        transport.withLock { $0 }?.send(frame, to: NodeID(peer), since: version)
-    }
-
-    func numericAddress(for peer: UInt64) -> SocketAddress? {
-        transport.withLock { $0 }?.numericAddress(for: NodeID(peer))
-    }
 
     func isEncrypted(_ peer: UInt64) -> Bool { transport.withLock { $0 }?.isEncrypted(NodeID(peer)) == true }
 

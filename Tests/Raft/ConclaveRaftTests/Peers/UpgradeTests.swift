@@ -8,65 +8,55 @@ import Testing
 extension Loopback {
     @Suite("Servers of two versions")
     struct UpgradeTests {
-        /// Makes a server speak like a build of version 3.
-        private static func old(_ configuration: inout TCPTransport.Configuration) {
-            configuration.versions = .v3 ... .v3
+        private static func greeting(_ oldest: UInt16, _ newest: UInt16) -> [UInt8] {
+            let versions = ProtocolVersion(rawValue: oldest)...ProtocolVersion(rawValue: newest)
+            return HandshakeTests.hello.greeting(versions: versions).encode()
         }
 
-        @Test("an old and a new server talk, no matter which one connects first", arguments: [true, false])
-        func rollingUpgrade(oldIsFirst: Bool) async throws {
-            let second = try freeAddress()
-            let a = try CarryingServer(1, peers: [NodeID(2): second]) { if oldIsFirst { Self.old(&$0) } }
-            let b = try CarryingServer(2, on: second, peers: [NodeID(1): a.address]) {
-                if !oldIsFirst { Self.old(&$0) }
-            }
-            #expect(await a.sink.inbox.next() == .up(NodeID(2)))
-            #expect(await b.sink.inbox.next() == .up(NodeID(1)))
-            a.send([1, 2], to: 2)
-            b.send([3], to: 1)
-            #expect(await b.sink.inbox.next() == .frame([1, 2], from: NodeID(1)))
-            #expect(await a.sink.inbox.next() == .frame([3], from: NodeID(2)))
-            await a.stop()
-            await b.stop()
+        /// A server 1 whose link gets `answer` from a socket of the test.
+        private static func linking(answer: [UInt8]) throws -> (CarryingServer, Socket) {
+            let listener = try Socket.listen(on: .loopback(port: 0))
+            let server = try CarryingServer(1, peers: [NodeID(2): try #require(listener.localAddress)])
+            blockUntilReady(listener, for: .readable)
+            guard case .accepted(let accepted) = listener.accept() else { throw SocketError(.accept, code: 0) }
+            blockUntilReady(accepted, for: .readable)
+            #expect(receive(HandshakeTests.sizeBytes, on: accepted).1[8..<16] == [9, 0, 0, 0, 9, 0, 0, 0])
+            #expect(send(answer, on: accepted) == .bytes(answer.count))
+            return (server, accepted)
         }
 
-        @Test("a recorded server of version 3 is answered, and its frames are read")
-        func recordedConnection() async throws {
-            let server = try CarryingServer(1, peers: [NodeID(2): try freeAddress()])
+        @Test("a server that also speaks other protocols is linked in both directions", arguments: [3, 9] as [UInt16])
+        func widerRange(oldest: UInt16) async throws {
+            let greeting = Self.greeting(oldest, oldest + 6)
+            let (server, accepted) = try Self.linking(answer: greeting)
+            #expect(await server.sink.inbox.next() == .up(NodeID(2)))
             let client = try RawClient(to: server.address)
-            _ = send(HandshakeTests.oldHello + [2, 0, 0, 0, 7, 8], on: client.socket)
+            _ = send(greeting + framesWithChecksums([[7, 8]]), on: client.socket)
             #expect(await server.sink.inbox.next() == .frame([7, 8], from: NodeID(2)))
-            blockUntilReady(client.socket, for: .readable)
-            let answer = receive(HandshakeTests.sizeBytes, on: client.socket).1
-            // Version 3, and no refusal.
-            #expect(answer.count == HandshakeTests.sizeBytes && answer[8..<12] == [3, 0, 0, 0])
+            withExtendedLifetime(accepted) {}
             await server.stop()
         }
 
-        @Test("a link to a server of version 3 sends no newer kinds of frames")
-        func recordedListener() async throws {
-            let listener = try Socket.listen(on: .loopback(port: 0))
-            let a = try CarryingServer(1, peers: [NodeID(2): try #require(listener.localAddress)])
-            blockUntilReady(listener, for: .readable)
-            guard case .accepted(let accepted) = listener.accept() else {
-                Issue.record("the link did not connect")
-                return
+        @Test("a server of protocol 8 is refused in both directions, with the remedy")
+        func olderServer() async throws {
+            let (server, accepted) = try Self.linking(answer: Self.greeting(3, 8))
+            let outbound = await server.events.first {
+                if case .linkFailed(_, .refused(let refusal), _) = $0 { refusal } else { nil }
             }
-            blockUntilReady(accepted, for: .readable)
-            // A server of version 3 looks only at these bytes to decide whether to accept the link.
-            #expect(receive(HandshakeTests.sizeBytes, on: accepted).1[8..<12] == [3, 0, 0, 0])
-            #expect(send(HandshakeTests.oldHello, on: accepted) == .bytes(HandshakeTests.sizeBytes))
-            #expect(await a.sink.inbox.next() == .up(NodeID(2)))
-            a.send([1], to: 2, since: .v4)
-            a.send([2], to: 2, since: .v3)
-            a.send([3], to: 2)
-            var frames: [UInt8] = []
-            while frames.count < 10, blockUntilReady(accepted, for: .readable) { frames += receive(99, on: accepted).1 }
-            #expect(frames == [1, 0, 0, 0, 2, 1, 0, 0, 0, 3])
-            await a.stop()
+            let client = try RawClient(to: server.address)
+            _ = send(Self.greeting(3, 8), on: client.socket)
+            // The range and the verdict, from which the older server makes its own message.
+            #expect(try #require(client.untilClosed())[8..<14] == [9, 0, 2, 0, 9, 0])
+            let inbound = await server.events.first {
+                if case .peerConnectionEnded(_, .refused(let refusal)) = $0 { refusal } else { nil }
+            }
+            #expect(outbound == .version && inbound == .version)
+            #expect("\(inbound)".contains("upgrade the older server"))
+            withExtendedLifetime(accepted) {}
+            await server.stop()
         }
 
-        @Test("a damaged frame between new servers closes the connection and is reported")
+        @Test("a damaged frame closes the connection and is reported")
         func damagedFrame() async throws {
             let server = try CarryingServer(1, peers: [NodeID(2): try freeAddress()])
             let client = try RawClient(to: server.address)

@@ -83,23 +83,23 @@ import Testing
         #expect(core.sync().chunksToSend.first?.receiver == .founder)
     }
 
-    @Test("a joiner of 0.7.0, which has no mark, is not removed before it is added")
+    @Test("a joiner without a mark is not removed before it is added")
     func unmarkedJoiner() {
         var core = RaftCore(id: n1, configuration: .unknown, seed: 1)
         send(Configuration(voters: [n2]), commit: 5, to: &core)
         #expect(!core.isRemoved)
     }
 
-    @Test("P43: a joiner follows a leader of 0.7.0 that promotes it without a record")
-    func promotedByOlderRelease() {
+    @Test("P43: a joiner follows a leader whose log promotes it without a record")
+    func promotedWithoutRecord() {
         var core = joiner()
         core.hear(append(after: .start, terms: [1]), from: n2, term: 1, receiver: .unrecorded)
         core.hear(append(after: position(1, 1), terms: [1]), from: n2, receiver: .founder)
         #expect(core.lastIndex == LogIndex(2))
     }
 
-    @Test("P43: a joiner that 0.7.0 has promoted without a record votes and campaigns")
-    func electionAfterOlderRelease() {
+    @Test("P43: a joiner that was promoted without a record votes and campaigns")
+    func electionWithoutRecord() {
         var core = joiner()
         send(Configuration(voters: [n2], learners: [n1]), commit: 1, to: &core)
         core.sync()
@@ -111,11 +111,13 @@ import Testing
         #expect(core.mayCampaign)
     }
 
-    @Test("P43: an answer of 0.7.0 counts, although it names the leader's predecessor")
-    func answerOfOlderRelease() {
+    @Test("P43: an answer that names the leader's predecessor does not count")
+    func answerForPredecessor() {
         var core = RaftCore.lone()
         core.win()
         core.hear(accepted(1), from: n2, receiver: .recorded(incarnation: 99))
+        #expect(core.commitIndex == .zero)
+        core.hear(accepted(1), from: n2, receiver: .recorded(incarnation: core.directory.incarnation))
         #expect(core.commitIndex == LogIndex(1))
     }
 

@@ -88,33 +88,6 @@ import Testing
         #expect(transfer.isInstalled && transfer.file == transfer.content)
     }
 
-    @Test("P42: a server of an older release gets one chunk at a time")
-    func olderRelease() {
-        var transfer = Transfer(chunks: 20)
-        transfer.leader.setTakesSingleChunks(true, of: n3)
-        #expect((0..<4).map { _ in transfer.roundTrip() } == [1, 1, 1, 1])
-        transfer.leader.setTakesSingleChunks(false, of: n3)
-        #expect(transfer.roundTrip() > 1)
-    }
-
-    @Test("P42: a leader of an older release gets its answer, also to a repeated chunk")
-    func olderLeader() {
-        var transfer = Transfer(chunks: 5)
-        transfer.leader.setTakesSingleChunks(true, of: n3)
-        for offset in [0, 4, 8, 12] as [UInt64] {
-            let chunks = transfer.send()
-            let answers = transfer.receive(chunks) + transfer.receive(chunks)
-            // Such a leader ignores an answer that does not name its one open chunk.
-            let fitting = answers.count {
-                if case .snapshotStored(_, offset, offset + 4, _) = $0.kind { true } else { false }
-            }
-            #expect(fitting == 2)
-            for answer in answers { transfer.leader.step(answer) }
-        }
-        transfer.roundTrip()
-        #expect(transfer.isInstalled && transfer.file == transfer.content)
-    }
-
     @Test("P42: at most two chunks wait on a link that takes long for each")
     func thinLink() {
         var transfer = Transfer(chunks: 20)
