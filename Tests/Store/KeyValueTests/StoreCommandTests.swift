@@ -112,19 +112,17 @@ struct StoreCommandTests {
         try play("SET a 1 PX 10; WATCH a b; \(change); MULTI; SET c 1; EXEC -> *1 +OK")
     }
 
-    @Test("the digest that an optimized release gave for a short value still matches")
-    func digestsOfReleases() throws {
+    @Test("the wrong digest of a short value in an old log still matches")
+    func wrongDigests() throws {
         try play("SET a 1; SET a 2 IFDEQ 0f1bf75cb848c974 -> +OK; SET a 3 IFDEQ 0f1bf75cb848c974 -> $-1")
         try play("SET a 2; SET a 3 IFDNE fd9bc1e23093a460 -> $-1; DELEX a IFDEQ fd9bc1e23093a460 -> :1")
     }
 
-    @Test("a digest tells its value, if that has one to three bytes")
-    func shortValues() {
-        for text in ["", "1", "10", "20", "abc", "é", "abcd"] {
-            let value = Bytes(text: text)
-            let found = ValueDigest.shortValue(withDigits: ValueDigest.digits(of: value))
-            #expect(found == ((1...3).contains(value.count) ? value : nil))
-        }
+    @Test("the digest of a short value matches only that value")
+    func shortValues() throws {
+        let digest = ValueDigest.digits(of: Bytes(text: "10")).text
+        try play("SET a 20; SET a 3 IFDEQ \(digest) -> $-1; SET a 0; SET a 10 IFDNE \(digest) -> +OK")
+        try play("SET a 10; SET a 3 IFDNE \(digest) -> $-1; DELEX a IFDEQ \(digest) -> :1")
     }
 
     @Test("DIGEST agrees with the xxHash library for each class of lengths")

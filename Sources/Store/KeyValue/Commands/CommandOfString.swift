@@ -79,9 +79,6 @@ extension Command {
         let wantsEqual = option.isWord("ifeq") || option.isWord("ifdeq")
         let isDigest = option.isWord("ifdeq") || option.isWord("ifdne")
         guard let value, wantsEqual || isDigest || option.isWord("ifne") else { return nil }
-        if isDigest, let short = ValueDigest.shortValue(withDigits: value) {
-            return KeyValueWrite.Comparison(value: short, wantsEqual: wantsEqual)
-        }
         return KeyValueWrite.Comparison(value: value, wantsEqual: wantsEqual, isDigest: isDigest)
     }
 }
