@@ -35,7 +35,7 @@ let package = Package(
     ],
     dependencies: [],
     // No other package of a program may use the name of a target that one of the products above needs. So these names
-    // begin with "Conclave". `RaftCore` is the exception, because releases offer it.
+    // begin with "Conclave". `RaftCore` is the exception, because programs import it.
     targets: [
         // MARK: Support
 

@@ -95,16 +95,12 @@ extension RaftClient {
     ///
     /// - Parameters:
     ///   - changes: 1 to 32 changes, each for a different node.
+    ///   - addresses: those of the nodes that are added without a port.
     ///   - timeout: the total time for all attempts, including waiting for learners to catch up.
     /// - Throws: the same errors as `promote`, for the first change that is not possible. None of the changes is made.
-    public func change(_ changes: [MemberChange], timeout: Duration = .seconds(60)) async throws {
-        try await change(changes, addresses: [:], timeout: timeout)
-    }
-
-    /// As `change(_:timeout:)`, with the addresses of the nodes that are added without a port.
     public func change(
         _ changes: [MemberChange],
-        addresses: [NodeID: HostAddress],
+        addresses: [NodeID: HostAddress] = [:],
         timeout: Duration = .seconds(60)
     ) async throws {
         precondition((1...AdminCommand.stepBound).contains(changes.count), "a change has 1 to 32 steps")

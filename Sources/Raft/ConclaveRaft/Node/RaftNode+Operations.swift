@@ -70,20 +70,16 @@ extension RaftNode {
     ///
     /// - Parameters:
     ///   - path: a regular file or a new name, in a directory that exists.
+    ///   - isForced: whether to replace such a backup too. Force only the first backup after a restore. A forced nightly
+    ///     backup destroys the good one after a lost disk.
     ///   - timeout: how long to keep asking for a leader's confirmation that this node is up to date.
     /// - Returns: the last entry in the backup.
     /// - Throws: `NotDone` without that confirmation; `RaftNodeError` if the snapshot or the file cannot be written;
     ///   `CancellationError`.
     @discardableResult
-    public func saveBackup(to path: String, timeout: Duration = .seconds(10)) async throws -> LogIndex {
-        try await saveBackup(to: path, isForced: false, timeout: timeout)
-    }
-
-    /// Like ``saveBackup(to:timeout:)``. With `isForced`, it also replaces another cluster's backup, or a later one.
-    ///
-    /// Force only the first backup after a restore. A forced nightly backup destroys the good one after a lost disk.
-    @discardableResult
-    public func saveBackup(to path: String, isForced: Bool, timeout: Duration = .seconds(10)) async throws -> LogIndex {
+    public func saveBackup(to path: String, isForced: Bool = false, timeout: Duration = .seconds(10)) async throws
+        -> LogIndex
+    {
         try await server.saveBackup(to: path, isForced: isForced, timeout: timeout)
     }
 }

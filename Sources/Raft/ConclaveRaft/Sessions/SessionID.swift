@@ -1,26 +1,26 @@
 /// A unique session id: the index of the log entry that registered the session.
-public struct SessionID: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
+package struct SessionID: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The number, for the log and the wire format.
-    public let rawValue: UInt64
+    package let rawValue: UInt64
     /// Creates the id from a number that `register` returned.
-    public init(rawValue: UInt64) { self.rawValue = rawValue }
+    package init(rawValue: UInt64) { self.rawValue = rawValue }
     /// Orders sessions from oldest to newest.
-    public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
+    package static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
     /// The number with the prefix `s`.
-    public var description: String { "s\(rawValue)" }
+    package var description: String { "s\(rawValue)" }
 }
 
 /// Identifies a command of a session. All attempts of a command have the same label.
-public struct SessionCommand: Hashable, Sendable {
+package struct SessionCommand: Hashable, Sendable {
     /// The session of the command.
-    public var session: SessionID
+    package var session: SessionID
     /// The number of the command in its session, starting at 1.
-    public var sequence: UInt64
+    package var sequence: UInt64
     /// The oldest command whose response the client has not received. Responses to earlier commands are deleted.
-    public var firstUnanswered: UInt64
+    package var firstUnanswered: UInt64
 
     /// Creates a label. `firstUnanswered` must be at most `sequence`.
-    public init(session: SessionID, sequence: UInt64, firstUnanswered: UInt64) {
+    package init(session: SessionID, sequence: UInt64, firstUnanswered: UInt64) {
         self.session = session
         self.sequence = sequence
         self.firstUnanswered = firstUnanswered
@@ -28,7 +28,7 @@ public struct SessionCommand: Hashable, Sendable {
 }
 
 /// Why a session's command was not applied by this log entry.
-public enum SessionRefusal: UInt8, Error, Hashable, Sendable {
+package enum SessionRefusal: UInt8, Error, Hashable, Sendable {
     /// The session does not exist or has expired. The outcome of its unanswered commands is unknown.
     case unknownSession = 1
     /// The command was applied before, but its response is no longer stored: it was acknowledged or too large.
