@@ -81,13 +81,7 @@ struct Consensus: Behavior {
         remoteRequests = RemoteRequests(process: process)
         leaderWait = LeaderWait(ticks: options.leaderWaitTicks)
         links = OpenLinks(connectsOnSend: outbox.transport.connectsOnSend)
-        let unseen = options.ignoresUnseenFounders && core.term == .zero ? Set(core.configuration.members) : []
-        versions = VersionGate(
-            id: core.id,
-            version: codec.machineVersion,
-            baseline: codec.baselineVersion,
-            unseen: unseen
-        )
+        versions = VersionGate(id: core.id, version: codec.machineVersion, baseline: codec.baselineVersion)
         self.membership = membership
         self.outbox = outbox
         self.applier = applier

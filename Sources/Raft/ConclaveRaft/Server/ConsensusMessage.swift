@@ -69,8 +69,6 @@ package struct ConsensusOptions: Sendable {
     package var memberLimit = Int.max
     /// Whether a follower with a full disk forwards commands that add data. Only the leader's disk then refuses them.
     package var forwardsWithFullDisk = false
-    /// Whether a server without data admits commands of a new version before all founders have started.
-    package var ignoresUnseenFounders = false
     package var callers = CommandCallers.timed
     package var snapshotPolicy = SnapshotPolicy()
     /// How much of the log to keep before a snapshot, in memory and on disk, for followers that are slightly behind.

@@ -37,7 +37,6 @@ extension Consensus {
     /// Forgets a peer's version when the link to it changes, and asks for it over a new link.
     mutating func renewVersion(of peer: NodeID, isLinked: Bool) {
         versions.report(nil, of: peer)
-        if isLinked { versions.recordLink(to: peer) }
         if isLinked, versions.own > 0 { askForVersion(of: peer) }
     }
 

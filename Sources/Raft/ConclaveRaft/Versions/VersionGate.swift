@@ -17,29 +17,21 @@ struct VersionGate {
     /// A member that has not reported counts as having this version. See `BaselineVersioned`.
     private let baseline: UInt32
     private var reported: [NodeID: UInt32] = [:]
-    /// The founders of a new cluster that this server has never heard of. Like servers that join, they block nothing.
-    private var unseen: Set<NodeID>
 
-    init(id: NodeID, version: UInt32, baseline: UInt32, unseen: Set<NodeID> = []) {
+    init(id: NodeID, version: UInt32, baseline: UInt32) {
         self.id = id
         own = version
         self.baseline = baseline
-        self.unseen = unseen
     }
 
-    mutating func report(_ version: UInt32?, of member: NodeID) {
-        reported[member] = version
-        if version != nil { recordLink(to: member) }
-    }
-
-    mutating func recordLink(to member: NodeID) { unseen.remove(member) }
+    mutating func report(_ version: UInt32?, of member: NodeID) { reported[member] = version }
 
     /// Nil if the command is admitted. Names a member that is known to be older before one that has not reported.
     /// - Parameter inUse: the highest version that an applied command has needed.
     func gap(needed: UInt32, inUse: UInt32, members: @autoclosure () -> [NodeID]) -> VersionGap? {
         guard needed <= own else { return VersionGap(member: id, needed: needed, found: own) }
         guard needed > inUse else { return nil }
-        let gaps = members().filter { $0 != id && !unseen.contains($0) && reported[$0] ?? baseline < needed }
+        let gaps = members().filter { $0 != id && reported[$0] ?? baseline < needed }
             .map { VersionGap(member: $0, needed: needed, found: reported[$0]) }
         return gaps.first { $0.found != nil } ?? gaps.first
     }
