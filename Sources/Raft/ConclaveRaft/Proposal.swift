@@ -37,7 +37,7 @@ package struct ProposalHeader: Hashable, Sendable {
     package var purpose: ProposalPurpose
     /// Log time in nanoseconds. The leader sets it when it appends the entry. 0 until then, and in plain commands.
     package var stamp: UInt64 = 0
-    /// The version of the state machine that the command needs. Version 0 is not encoded, so older builds can read it.
+    /// The version of the state machine that the command needs. Version 0 is not encoded.
     package var version: UInt32
 
     package init(id: ProposalID, purpose: ProposalPurpose, stamp: UInt64 = 0, version: UInt32 = 0) {

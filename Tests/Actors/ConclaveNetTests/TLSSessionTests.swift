@@ -250,7 +250,7 @@ final class TLSPair {
         return (sides[1], count)
     }
 
-    // Release 0.3.0 has only X25519, and a host in FIPS mode only P-256.
+    // A host in FIPS mode has only P-256.
     @Test("a server talks to peers that have only one of X25519 and P-256", arguments: ["X25519", "P-256"])
     func groups(other: String) throws {
         let own = OpenSSL.groupLists[0]

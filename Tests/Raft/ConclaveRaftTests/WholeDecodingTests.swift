@@ -94,7 +94,7 @@ private struct Renamed: Codable {
         func answer(_ query: Int) -> Int { total }
     }
 
-    @Test("a snapshot and a command of release 0.1.0 open, although a property was removed")
+    @Test("an unmarked snapshot and command open, although a property was removed")
     func removedProperty() throws {
         var sum = Sum()
         try sum.restoreSnapshot { try Array(#"{"note":"x","total":3}"#.utf8).withUnsafeBytes($0) }

@@ -25,7 +25,7 @@ import Testing
         #expect(throws: LogError.alreadyInUse(location: path, processID: nil)) { try self.openLog() }
     }
 
-    @Test("a process that locks only the file, as release 0.4.0 does, is respected")
+    @Test("a process that locks only the file is respected")
     func olderRelease() throws {
         try FileSystem.makeDirectory(path)
         let file = try FileDescriptor.open(path + "/LOCK", [.readWrite, .create])

@@ -14,7 +14,7 @@ import Testing
         }
     }
 
-    /// A log whose entries share sectors, as release 0.1.0 wrote it.
+    /// A log whose entries share sectors, as in unpadded segments.
     private func oldLog(on medium: DiskMedium, entries count: Int = 3) throws -> MemoryDisk {
         let old = MemoryDisk()
         let disk = MemoryDisk(medium: medium)

@@ -89,7 +89,7 @@ import Testing
         #expect(log.lastIndex == LogIndex(2))
     }
 
-    // Release 0.3.0 has segments of one size.
+    // Old logs have segments of one size.
     @Test("a log changes between growing and fixed segments, and keeps its entries")
     func rollback() throws {
         for options in [growing, fixed, growing, fixed] {

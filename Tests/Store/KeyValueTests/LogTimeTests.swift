@@ -90,8 +90,8 @@ struct LogTimeTests {
         #expect(sharedState.timeProblems.first?.hasPrefix("the store's time is 60 s ahead") == true)
     }
 
-    // If this fails for a new kind of write, give it a version: release 0.1.0 knows the codes up to 0x2C.
-    @Test("every write that release 0.1.0 cannot read needs a later version")
+    // If this fails for a new kind of write, give it a version: version 0 has the codes up to 0x2C.
+    @Test("every write that version 0 cannot read needs a later version")
     func versions() {
         let newCodes = (0x2D...UInt8.max).compactMap { WriteBatch.Code(rawValue: $0) }
         #expect(newCodes == [.repairTime] && WriteBatch.version == 2)

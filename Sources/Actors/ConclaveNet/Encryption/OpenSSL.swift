@@ -8,7 +8,7 @@ package final class OpenSSL: @unchecked Sendable {
     /// Loaded at the first use.
     static let shared = Result { () throws(TLSError) in try firstWorking(among: groupLists) }
 
-    /// The key exchanges to offer. Release 0.3.0 has only X25519, and a host in FIPS mode may have only P-256.
+    /// The key exchanges to offer. A host in FIPS mode may have only P-256.
     static let groupLists = ["X25519:P-256", "P-256"]
 
     /// `SSL_get_ex_data`, for OpenSSL's callbacks. They also run while `shared` is being made.

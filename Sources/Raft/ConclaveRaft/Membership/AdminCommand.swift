@@ -62,13 +62,13 @@ package enum AdminRefusal: UInt8, Error, Hashable, Sendable, CaseIterable {
     case namedTwice = 18
     /// The server that receives the request decides this locally, so it is never sent between servers.
     case noSecret = 19
-    /// See `RollCall`. Between servers this is `unreachable`, which the previous release can read.
+    /// See `RollCall`. Between servers, protocol 9 sends it as `unreachable`.
     case noLiveMajority = 20
     /// Only an actor cluster has such a limit.
     case tooManyMembers = 21
 }
 
-// Each text is also the refusal's form at the store's client port. Clients of all releases read it, so it must stay.
+// Each text is also the refusal's form at the store's client port. Clients parse it, so it must stay.
 extension AdminRefusal: CustomStringConvertible {
     package var description: String {
         switch self {

@@ -19,7 +19,7 @@ package struct UnknownKeys: Error, CustomStringConvertible {
 
 /// JSON coding with sorted keys and support for infinity and NaN.
 package enum MachineJSON {
-    /// Ends JSON whose writer reads all of it back. Release 0.1.0 never wrote it, and ignores it.
+    /// Ends JSON whose writer reads all of it back. Stored JSON may lack it.
     private static var wholeMark: UInt8 { UInt8(ascii: "\n") }
 
     /// Encodes a value for other builds, and marks it if this build reads all of it.

@@ -1,10 +1,10 @@
 /// The identity of the cluster that a log belongs to (rule P28).
 ///
-/// Like an `EndMark`, it is the name of an empty file. It changes atomically, and releases up to 0.6.0 ignore it.
+/// Like an `EndMark`, it is the name of an empty file. So it changes atomically.
 struct ClusterMark {
     private static let prefix = "CLUSTER-1-"
 
-    /// A recovery by an older release leaves the mark of the old log in place.
+    /// A directory may still have the mark of its log from before a recovery.
     var incarnation: UInt64
     var identity: UInt64
 

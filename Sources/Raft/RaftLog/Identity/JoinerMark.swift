@@ -1,7 +1,6 @@
 /// Says that a log was added to a running cluster, and so is not a founder's (rule P43).
 ///
-/// Like a `ClusterMark`, it is the name of an empty file, and counts only for one incarnation. Releases up to 0.7.0
-/// ignore it.
+/// Like a `ClusterMark`, it is the name of an empty file, and counts only for one incarnation.
 enum JoinerMark {
     private static let prefix = "JOINED-1-"
 

@@ -4,11 +4,11 @@ import RaftCore
 ///
 /// The mark is the name of an empty file, so it changes atomically and needs no free space. It moves when the log
 /// opens, with each new segment or snapshot, and when a server stops. It describes only what is durable already. So an
-/// older mark stays true: after a crash, and after a release that knows no marks has continued the log.
+/// older mark stays true: after a crash, and if the log has grown without moving the mark.
 struct EndMark: Hashable {
     private static let prefix = "END-1-"
 
-    /// A recovery by release 0.4.0 leaves the mark of the old log in place.
+    /// A directory may still have the mark of its log from before a recovery.
     var incarnation: UInt64
     /// The id of the newest segment.
     var segment: UInt64
@@ -17,7 +17,7 @@ struct EndMark: Hashable {
     var nextSequence: UInt64
     /// `LogRemains` tells the operator which entries are lost.
     var last: LogPosition
-    /// The term of the hard state. No decision reads it, but release 0.5.0 ignores a name without it.
+    /// The term of the hard state. No decision reads it, but a name of format 1 must have it.
     var term: Term
 
     var name: String {

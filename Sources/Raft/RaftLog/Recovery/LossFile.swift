@@ -2,8 +2,8 @@ import RaftCore
 
 /// The file `LOST`: exists while `RaftHardState.lost` is set (rule P34).
 ///
-/// It is separate from the log's batches, so that it outlives segments and snapshots, and older builds can still read
-/// the log. It is durable before any entry that is appended after it.
+/// It is separate from the log's batches, so that it outlives segments and snapshots. It is durable before any
+/// entry that is appended after it.
 enum LossFile {
     static let name = "LOST"
     private static let temporaryName = "LOST.tmp"

@@ -16,7 +16,7 @@ struct SegmentFiles {
     private var activeInode: UInt64?
     /// A torn batch at the end of the active segment that was not erased. No batch may follow it in this segment.
     var tornTail: TornTail?
-    /// The id of the segment that an earlier release has ended within a sector.
+    /// The id of the segment whose batches were stored without padding, and end within a sector.
     private let unpaddedSegment: UInt64?
     private var sealed: [SealedSegment]
     private var sealedBytes: Int
@@ -97,7 +97,7 @@ struct SegmentFiles {
     }
 
     /// The offset limit for batches with payload. The rest of a 64 MiB segment holds 512 hard state changes, so that a
-    /// server with a full disk can still follow a new leader. A segment of an earlier release keeps its smaller
+    /// server with a full disk can still follow a new leader. An unpadded segment keeps its smaller
     /// reserve, because its batches may already reach into the larger one.
     private var payloadEnd: Int {
         let size = active.sizeBytes
@@ -106,7 +106,7 @@ struct SegmentFiles {
         return size - (reserve & ~1023)
     }
 
-    /// False after a torn batch, and if an earlier release has ended the segment within a sector.
+    /// False after a torn batch, and if an unpadded segment ends within a sector.
     private var acceptsBatches: Bool { tornTail == nil && active.end.isMultiple(of: sectorBytes) }
 
     var count: Int { sealed.count + 1 }

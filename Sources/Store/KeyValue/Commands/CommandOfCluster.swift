@@ -114,7 +114,7 @@ extension AdminError {
 }
 
 extension AdminRefusal {
-    /// The inverse of `AdminError.reply`. All releases send a refusal in that form, which has no code of its own.
+    /// The inverse of `AdminError.reply`. Servers send a refusal in that form, which has no code of its own.
     package init?(reply: RESPReply) {
         guard let refusal = Self.allCases.first(where: { AdminError.refused($0).reply == reply }) else { return nil }
         self = refusal

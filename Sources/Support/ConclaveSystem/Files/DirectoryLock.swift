@@ -1,7 +1,7 @@
 /// The advisory lock on a directory and on a file in it. It ends with the process, even after a crash.
 ///
-/// A script may remove the file, so the directory itself is locked too. Releases up to 0.4.0 lock only the file.
-/// Some network file systems cannot lock a directory.
+/// A script may remove the file, so the directory itself is locked too. Some network file systems cannot lock a
+/// directory.
 package struct DirectoryLock: Hashable, Sendable {
     package let file: FileDescriptor
     package let directory: FileDescriptor?

@@ -162,7 +162,7 @@ import Testing
         _ = try disk.lock()
     }
 
-    @Test("a mark of format 1 is written, and stays true while release 0.4.0 has the log")
+    @Test("a mark of format 1 is written, and stays true if the log grows without it")
     func format() throws {
         let mark = "END-1-4d-1-2000-4-3-2-2"
         let (log, _) = try open(disk)

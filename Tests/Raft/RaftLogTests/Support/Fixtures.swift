@@ -59,7 +59,7 @@ func recover(_ disk: any Disk, options: WriteAheadLog.Options = small()) throws(
 extension Disk {
     func listWithoutMark() throws(DiskError) -> [String] { try list().filter { !WriteAheadLog.isEndMark($0) } }
 
-    /// Leaves the files as release 0.4.0 writes them.
+    /// Leaves the files as a writer without end marks does.
     func removeMark() throws(DiskError) {
         for name in try list() where WriteAheadLog.isEndMark(name) { try remove(name) }
         try syncDirectory()
