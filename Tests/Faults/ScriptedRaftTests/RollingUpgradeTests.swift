@@ -102,8 +102,9 @@ private func gap(_ member: UInt64, needed: UInt32 = 1, found: UInt32?) -> Counti
 
     @Test("a member that is down blocks only versions above the baseline")
     func baseline() throws {
-        try cluster.start(.n1, .n2, as: BuiltInShop())
+        try cluster.start(.n1, .n2, .n3, as: BuiltInShop())
         try cluster.lead(.n1)
+        try cluster.stop(.n3)
         #expect(try cluster.submit("1", to: .n2) == .success(1))
         #expect(try cluster.submit("2", to: .n2) == gap(3, needed: 2, found: nil))
         try cluster.start(.n3, as: BuiltInShop())

@@ -70,8 +70,8 @@ extension RaftNode {
     ///
     /// - Parameters:
     ///   - path: a regular file or a new name, in a directory that exists.
-    ///   - isForced: whether to replace such a backup too. Force only the first backup after a restore. A forced nightly
-    ///     backup destroys the good one after a lost disk.
+    ///   - isForced: whether to replace such a backup too. Force only the first backup after a restore. A forced
+    ///     nightly backup destroys the good one after a lost disk.
     ///   - timeout: how long to keep asking for a leader's confirmation that this node is up to date.
     /// - Returns: the last entry in the backup.
     /// - Throws: `NotDone` without that confirmation; `RaftNodeError` if the snapshot or the file cannot be written;

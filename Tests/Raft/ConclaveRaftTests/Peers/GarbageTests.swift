@@ -16,6 +16,9 @@ extension Loopback {
             _ = send(HandshakeTests.hello.greeting().encode(), on: client.socket)
             blockUntilReady(client.socket, for: .readable)
             #expect(receive(HandshakeTests.sizeBytes, on: client.socket).1.count == HandshakeTests.sizeBytes)
+            let keepalive = framesWithChecksums([[]])
+            blockUntilReady(client.socket, for: .readable)
+            #expect(receive(keepalive.count, on: client.socket).1 == keepalive)
             return client
         }
 
