@@ -367,17 +367,11 @@ let package = Package(
 
         // MARK: Tests
 
-        .executableTarget(
-            name: "ClusterLoad",
-            dependencies: ["ConclaveCluster"],
-            path: "Tests/Programs/ClusterLoad",
-            swiftSettings: [.define("HAS_ENCRYPTION")]
-        ),
+        .executableTarget(name: "ClusterLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/ClusterLoad"),
         .executableTarget(
             name: "JobLoad",
             dependencies: ["ConclaveCluster", "ConclaveInspector"],
-            path: "Tests/Programs/JobLoad",
-            swiftSettings: [.define("HAS_INSPECTOR")]
+            path: "Tests/Programs/JobLoad"
         ),
         .executableTarget(name: "CrowdLoad", dependencies: ["ConclaveInspector"], path: "Tests/Programs/CrowdLoad"),
         .executableTarget(name: "FailingLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/FailingLoad"),
