@@ -41,7 +41,10 @@ public struct Inspector: Sendable {
     ///   - password: required in every request except `/livez` and `/readyz`. HTTP does not encrypt it.
     ///   - allowsChanges: whether viewers may retry and discard messages, retry and cancel jobs, and make the changes
     ///     of `DurableRepairs`.
-    /// - Throws: `ClusterError` with `invalid` if the address is neither 127.0.0.1 nor ::1 and there is no password;
+    ///   - publicAddress: the page's address in a browser, if a proxy such as nginx stands in front. It has at most
+    ///     1,024 bytes, as in `https://ops.example.org/shop/`. The proxy may remove its path from requests, or keep it.
+    /// - Throws: `ClusterError` with `invalid` if `publicAddress` is malformed, or if a password is missing. Only
+    ///   127.0.0.1 and ::1 need none, and only without a proxy, which makes the requests of all machines look local.
     ///   `SocketError` if the port cannot be used; `SpawnError` if the system has an inspector or has ended.
     @discardableResult
     public static func start(
@@ -49,31 +52,20 @@ public struct Inspector: Sendable {
         in system: ActorSystem,
         cluster: ActorCluster? = nil,
         password: Secret? = nil,
-        allowsChanges: Bool = false
+        allowsChanges: Bool = false,
+        publicAddress: String? = nil
     ) throws -> Inspector {
+        let proxy = try publicAddress.map(proxy(at:))
+        guard proxy == nil || password != nil else {
+            throw ClusterError(.invalid, "an inspector behind a proxy needs a password")
+        }
         guard address.isLoopback || password != nil else {
             throw ClusterError(.invalid, "an inspector on \(address) needs a password. Pass one, or use 127.0.0.1")
         }
-        return try Inspector(on: address, in: system, cluster, password, allowsChanges: allowsChanges, behind: nil)
+        return try Inspector(on: address, in: system, cluster, password, allowsChanges: allowsChanges, behind: proxy)
     }
 
-    /// Starts an inspector that browsers reach through a proxy, such as nginx with its default settings.
-    ///
-    /// `publicAddress` is the page's address in a browser, such as `https://ops.example.org/shop/`, with at most 1,024
-    /// bytes. The proxy may remove its path from requests, or keep it. The other parameters are those of
-    /// ``start(on:in:cluster:password:allowsChanges:)``.
-    ///
-    /// - Throws: what that method throws. Also `ClusterError` with `invalid` if `publicAddress` is malformed, or if
-    ///   there is no password: a proxy makes the requests of all machines look local.
-    @discardableResult
-    public static func start(
-        on address: SocketAddress,
-        in system: ActorSystem,
-        cluster: ActorCluster? = nil,
-        password: Secret?,
-        allowsChanges: Bool = false,
-        publicAddress: String
-    ) throws -> Inspector {
+    private static func proxy(at publicAddress: String) throws -> PublicAddress {
         guard let proxy = PublicAddress(publicAddress) else {
             let form = "Write it like https://ops.example.org/shop/, in ASCII and without a query"
             throw ClusterError(.invalid, "the public address '\(publicAddress.excerpt)' is malformed. \(form)")
@@ -82,8 +74,7 @@ public struct Inspector: Sendable {
         if let first = proxy.prefix.split(separator: "/").first, ["api", "metrics", "livez", "readyz"].contains(first) {
             throw ClusterError(.invalid, "the inspector uses /\(first) itself. Choose another public path")
         }
-        guard password != nil else { throw ClusterError(.invalid, "an inspector behind a proxy needs a password") }
-        return try Inspector(on: address, in: system, cluster, password, allowsChanges: allowsChanges, behind: proxy)
+        return proxy
     }
 
     private init(
