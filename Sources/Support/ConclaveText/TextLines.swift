@@ -98,7 +98,7 @@ package struct TextLines {
         if byteCount > limits.fileBytes { problem = problem ?? limits.excess }
         guard problem == nil else { return }
         raw += bytes
-        // One byte may be half of a mark. An empty line is none, and a person who has typed it must not wait.
+        // One byte may be half of a mark. But a person who types an empty line must not wait for another byte.
         if encoding != nil || raw.count >= 2 || raw == [UInt8(ascii: "\n")] { decode() }
     }
 

@@ -55,7 +55,7 @@ struct TypedOptionsTests {
     )
     func refused(line: String) { #expect(throws: UsageError.self) { try ParsedArguments(words(line)) } }
 
-    @Test("a secret keeps its bytes, and causes a warning if its author may not see them all")
+    @Test("a secret keeps its bytes, and causes a warning if some are hard to see")
     func secrets() throws {
         let plain = ["Sesame", "open sésame", "open\tsesame", "it's", "\""].map { Array($0.utf8) }
         let flawed =
