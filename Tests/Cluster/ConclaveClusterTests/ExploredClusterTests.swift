@@ -289,13 +289,16 @@ private func exploreBug(
     func tracedFaults() throws {
         var configuration = Simulation.Configuration()
         configuration.traceCapacity = 100_000
-        let trace = try Simulation.twice(seed: 3, configuration) { simulation in
+        func run() throws -> String {
+            let simulation = Simulation(seed: 3, configuration)
             let cluster = try SimulatedActorCluster(simulation, servers: 3) { _ in }
             cluster.partition([cluster.servers[1]])
             cluster.injectFaults(for: .seconds(5))
             try simulation.advance(by: .seconds(5))
             return simulation.trace.description
         }
+        let trace = try run()
+        #expect(try run() == trace)
         #expect(trace.contains("fault   a partition cuts off server-2"))
         #expect(trace.ranges(of: "  fault   ").count > 2)
     }
