@@ -150,6 +150,7 @@ import Testing
         #expect(beside(["term": 9, "last_term": 4, "last_index": 9]) == "")
         let foreign: [String: Int64] = ["last_term": 6, "last_index": 1]
         #expect(refusal(of: "\(path)/node-3", incarnation: 99, log: foreign, isDamaged: false) == "")
+        #expect(beside(["term": 5, "last_index": 3]).contains("Recover that"))
     }
 
     @Test("a directory from before a replacement counts the replacement")
