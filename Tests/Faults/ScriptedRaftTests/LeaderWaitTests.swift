@@ -18,8 +18,8 @@ private final class LateLinks: Transport {
     private struct Frames: TransportSink {
         let sink: any TransportSink
 
-        func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
-            try sink.received(frame, from: peer)
+        func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID, incarnation: UInt64?) throws {
+            try sink.received(frame, from: peer, incarnation: incarnation)
         }
         func linkUp(_ peer: NodeID, incarnation: UInt64) {}
         func linkDown(_ peer: NodeID, _ reason: LinkFailure) {}

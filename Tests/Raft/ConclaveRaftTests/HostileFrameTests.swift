@@ -14,7 +14,7 @@ extension TestCluster<CountingMachine> {
     private struct Impostor: TransportSink {
         let isUp: AsyncStream<Bool>.Continuation
 
-        func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) {}
+        func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID, incarnation: UInt64?) {}
         func linkUp(_ peer: NodeID, incarnation: UInt64) { isUp.yield(true) }
         func linkDown(_ peer: NodeID, _ reason: LinkFailure) { isUp.yield(false) }
     }

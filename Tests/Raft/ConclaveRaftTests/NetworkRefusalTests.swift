@@ -13,7 +13,7 @@ struct NetworkRefusalTests {
     private struct Door: TransportSink {
         let isShut: Bool
 
-        func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) {}
+        func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID, incarnation: UInt64?) {}
         func linkUp(_ peer: NodeID, incarnation: UInt64) {}
         func linkDown(_ peer: NodeID, _ reason: LinkFailure) {}
         func refusal(of handshake: Handshake, isInbound: Bool) -> Handshake.Refusal? { isShut ? .incarnation : nil }

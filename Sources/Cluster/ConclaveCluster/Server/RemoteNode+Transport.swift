@@ -34,10 +34,8 @@ private struct MemberSink: TransportSink {
     /// A replaced server may have connected before its successor was recorded. Each of its heartbeats would end the
     /// association with that successor.
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID, incarnation: UInt64?) throws {
-        if listing(peer).allows(incarnation) { try received(frame, from: peer) }
+        if listing(peer).allows(incarnation) { try base.received(frame, from: peer) }
     }
-
-    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws { try base.received(frame, from: peer) }
 
     func linkUp(_ peer: NodeID, incarnation: UInt64) { base.linkUp(peer, incarnation: incarnation) }
 

@@ -14,9 +14,9 @@ struct ActorLinks: TransportSink {
         sink.refusal(of: handshake, isInbound: isInbound)
     }
 
-    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
-        guard let bug else { return try sink.received(frame, from: peer) }
-        try bug.change(frame).withUnsafeBytes { try sink.received($0, from: peer) }
+    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID, incarnation: UInt64?) throws {
+        guard let bug else { return try sink.received(frame, from: peer, incarnation: incarnation) }
+        try bug.change(frame).withUnsafeBytes { try sink.received($0, from: peer, incarnation: incarnation) }
     }
 
     func bytesArrived(from peer: NodeID) { sink.bytesArrived(from: peer) }

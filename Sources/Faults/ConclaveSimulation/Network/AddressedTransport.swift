@@ -225,9 +225,9 @@ final class AddressedTransport: Transport {
 extension AddressedTransport: TransportSink {
     private func id(of server: NodeID) -> NodeID? { state.withLock { $0.accepted[server]?.node } }
 
-    func received(_ frame: UnsafeRawBufferPointer, from server: NodeID) throws {
+    func received(_ frame: UnsafeRawBufferPointer, from server: NodeID, incarnation: UInt64?) throws {
         guard let peer = state.withLock({ $0.accepted[server] }) else { return }
-        try sink?.received(frame, from: peer.node)
+        try sink?.received(frame, from: peer.node, incarnation: peer.incarnation)
     }
 
     func bytesArrived(from server: NodeID) { if let peer = id(of: server) { sink?.bytesArrived(from: peer) } }

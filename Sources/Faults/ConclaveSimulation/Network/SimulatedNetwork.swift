@@ -450,7 +450,7 @@ package final class SimulatedNetwork: Sendable {
     private func hand(_ frame: [UInt8], _ link: Link, to sink: any TransportSink) {
         if let filter = state.withLock({ $0.filter }), !filter(frame, link.from, link.to) { return }
         do {
-            try frame.withUnsafeBytes { try sink.received($0, from: link.from) }
+            try frame.withUnsafeBytes { try sink.received($0, from: link.from, incarnation: nil) }
         } catch {
             world.fail(.violation("server \(link.to) rejects a frame of server \(link.from): \(error)"))
         }

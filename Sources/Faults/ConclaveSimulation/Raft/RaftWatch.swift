@@ -434,9 +434,9 @@ private struct WatchedSink: TransportSink {
     func bytesArrived(from peer: NodeID) { sink.bytesArrived(from: peer) }
     func bytesDelivered(to peer: NodeID) { sink.bytesDelivered(to: peer) }
 
-    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
+    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID, incarnation: UInt64?) throws {
         guard watch.lets(peer, talkTo: id) else { return }
         if WireCodec.isPromise(frame) { watch.heard(peer, by: id) }
-        try sink.received(frame, from: peer)
+        try sink.received(frame, from: peer, incarnation: incarnation)
     }
 }

@@ -123,7 +123,7 @@ public final class RaftNetwork: Sendable {
         frame.withUnsafeBytes { bytes in
             do {
                 if filter(try WireCodec.decode(bytes), from, to) {
-                    try receiver.sink.received(bytes, from: from)
+                    try receiver.sink.received(bytes, from: from, incarnation: nil)
                 }
             } catch {
                 preconditionFailure("a server sent what another refuses: \(error)")

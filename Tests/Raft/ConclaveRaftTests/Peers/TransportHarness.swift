@@ -44,7 +44,7 @@ struct CollectingSink: TransportSink {
         let trustsSources = Mutex(true)
     }
 
-    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
+    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID, incarnation: UInt64?) throws {
         if frame.first == Self.nonsense { throw BadPayload() }
         inbox.add(.frame(Array(frame), from: peer))
     }
