@@ -205,7 +205,9 @@ private final class Mesh: Sendable {
             // The receiver of an unreadable frame closes the socket, and the link connects again.
             if let tcp { return tcp.send(isLost ? [0xFF] : frame, to: peer) }
             guard !isLost, let sink = mesh.sinks.withLock({ $0[peer] }) else { return }
-            #expect(throws: Never.self) { try frame.withUnsafeBytes { try sink.received($0, from: id) } }
+            #expect(throws: Never.self) {
+                try frame.withUnsafeBytes { try sink.received($0, from: id, incarnation: nil) }
+            }
         }
     }
 

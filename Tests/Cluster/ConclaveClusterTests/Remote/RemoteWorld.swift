@@ -133,7 +133,7 @@ private final class MemoryTransport: Transport {
         for frame in world.network.withLock({ $0.tamper })(frame, id, peer) {
             clock.at(clock.now + 1_000_000) { [weak world, id] in
                 guard let sink = world?.network.withLock({ $0.sinks[peer] }) else { return }
-                try? frame.withUnsafeBytes { try sink.received($0, from: id) }
+                try? frame.withUnsafeBytes { try sink.received($0, from: id, incarnation: nil) }
             }
         }
     }
