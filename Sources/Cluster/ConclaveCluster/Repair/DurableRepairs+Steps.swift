@@ -18,15 +18,24 @@ extension DurableRepairs {
         try await cluster.durableActors.read(timeout, body)
     }
 
-    /// Nil if this repair has been made.
+    /// Reads what a plan rests on. Nil if this repair has been made.
+    ///
+    /// It first finishes the upgrade of an older table, also in a dry run. The plan would miss unconverted jobs.
     func read<Found: Sendable>(
         unlessDone request: Repair.Request,
         _ timeout: Duration,
         _ body: @escaping @Sendable (DurableTable) -> Found
     ) async throws -> Found? {
-        let (earlier, found) = try await read(timeout) { ($0.repairs.earlierResult(of: request), body($0)) }
-        guard earlier != .idTaken else { throw RepairAnswer.idTaken }
-        return earlier == nil ? found : nil
+        while true {
+            let result = try await read(timeout) { table in
+                table.isUpgraded ? (table.repairs.earlierResult(of: request), body(table)) : nil
+            }
+            if let (earlier, found) = result {
+                guard earlier != .idTaken else { throw RepairAnswer.idTaken }
+                return earlier == nil ? found : nil
+            }
+            try await upkeep(timeout)
+        }
     }
 
     // MARK: Coding
@@ -205,14 +214,8 @@ extension DurableRepairs {
     func submit(_ repair: Repair, _ timeout: Duration) async throws -> RepairAnswer {
         let command = DurableCommand.repair(repair).encoded
         if DurableCommand.mayGrow(command) { try await dropDeletions(toAdd: command.count, timeout) }
+        if cluster.replica.view.content.shards.version.needsUpgrade { try await upkeep(timeout) }
         do {
-            // No server may host a kind yet, as before the first import.
-            if cluster.replica.view.content.shards.version.needsUpgrade {
-                _ = try await cluster.client.submit(
-                    DurableCommand.upkeep(version: .automatic).encoded,
-                    timeout: timeout
-                )
-            }
             let answer = try await cluster.client.submit(command, timeout: timeout)
             guard case .committed(let bytes) = answer else { throw UnreadableClusterData() }
             return try RepairAnswer(decoding: bytes)
@@ -227,7 +230,7 @@ extension DurableRepairs {
         }
     }
 
-    /// Keeps the records of deletions within the memory limit. `Upkeep` runs only on servers that host a kind.
+    /// Keeps the records of deletions within the memory limit.
     private func dropDeletions(toAdd bytes: Int, _ timeout: Duration) async throws {
         let sizes = cluster.replica.view.sizes
         guard let limit = cluster.replica.raft.memoryLimit?.stateBytes else { return }
@@ -235,10 +238,16 @@ extension DurableRepairs {
         let step = DurableCommand.freesLimitBytes
         for _ in stride(from: 0, to: excess, by: step) {
             guard try await read(timeout, { $0.canDropDeletions }) else { return }
-            let upkeep = DurableCommand.upkeep(freesBytes: step).encoded
-            do { _ = try await cluster.client.submit(upkeep, timeout: timeout) } catch {
-                throw cluster.callError(timedOut: true)
-            }
+            try await upkeep(freesBytes: step, timeout)
+        }
+    }
+
+    /// `Upkeep` runs only on servers that host a kind or run jobs, and the cluster may have none.
+    private func upkeep(freesBytes: Int = 0, _ timeout: Duration) async throws {
+        let command = DurableCommand.upkeep(freesBytes: freesBytes, version: .automatic).encoded
+        do { _ = try await cluster.client.submit(command, timeout: timeout) } catch {
+            guard (error as? NotDone)?.reason == .unreadable else { throw cluster.callError(timedOut: true) }
+            throw ClusterError(.incompatible, "repairs need all servers upgraded; \(error)")
         }
     }
 
@@ -286,6 +295,8 @@ extension [UInt8] {
 }
 
 extension DurableTable {
+    fileprivate var isUpgraded: Bool { !map.version.needsUpgrade && oldJobShards.isEmpty }
+
     /// Names the cluster in an export: the microsecond at which its history began. A restore keeps it.
     /// Nil before table version 2, with which the history begins.
     var origin: String? { history.beganAt == 0 ? nil : String(history.beganAt.count, radix: 16) }

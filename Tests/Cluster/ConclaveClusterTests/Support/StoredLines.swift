@@ -11,3 +11,13 @@ func storedLines(of name: String, record: () throws -> [String]) throws -> [Stri
     }
     return try String(contentsOf: file, encoding: .utf8).split(separator: "\n").map(String.init)
 }
+
+/// Unpacks an archive of Tests/Releases, such as `0.3.0/jobs-backup`.
+func unpackRecording(_ name: String, into folder: String) throws {
+    let tar = Process()
+    tar.executableURL = URL(filePath: "/usr/bin/env")
+    tar.arguments = ["tar", "-xf", repositoryRoot.appending(path: "Tests/Releases/\(name).tar.xz").path, "-C", folder]
+    try tar.run()
+    tar.waitUntilExit()
+    try #require(tar.terminationStatus == 0)
+}

@@ -147,15 +147,7 @@ private struct Notebook: DurableBehavior {
         arguments: ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"]
     )
     func releases(release: String) throws {
-        func unpack(_ archive: String) throws {
-            let tar = Process()
-            tar.executableURL = URL(filePath: "/usr/bin/env")
-            let file = repositoryRoot.appending(path: "Tests/Releases/\(release)/\(archive).tar.xz")
-            tar.arguments = ["tar", "-xf", file.path, "-C", folder.path]
-            try tar.run()
-            tar.waitUntilExit()
-            try #require(tar.terminationStatus == 0)
-        }
+        func unpack(_ archive: String) throws { try unpackRecording("\(release)/\(archive)", into: folder.path) }
         try unpack("durable")
         // The archives leave out the zeros at the end of a segment.
         let segment = try FileHandle(forWritingTo: folder.appending(path: "1/segment-0000000000000001.wal"))
