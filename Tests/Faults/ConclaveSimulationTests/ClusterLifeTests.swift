@@ -54,11 +54,11 @@ import Testing
     }
 
     // The old machine connects while the slow disk of its successor delays the record of the new directory.
-    @Test("a replaced server that starts again does not cut off the actors of its successor")
+    @Test("a replaced server that keeps running does not cut off the actors of its successor")
     func oldMachine() throws {
         var options = options(.durable, seconds: 60)
         options.profile = .slow
-        #expect(try RaftSimulation.run(seed: 2, options).procedureCounts["old-machine-during-replace"] != nil)
+        #expect(try RaftSimulation.run(seed: 2, options).procedureCounts["removed-keeps-running"] != nil)
     }
 
     // The leader is cut off after it has sent that entry only to the joiner. Operators then repeat their request.
