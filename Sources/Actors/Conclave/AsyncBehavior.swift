@@ -31,7 +31,7 @@
 ///   as in a handler, except that `stopping` does not run.
 /// - The actor ends or restarts only after `stopping` has returned. Its task is cancelled only by a kill or by the
 ///   `shutdown` timeout. An error is reported as a failure, and becomes the exit reason unless the actor has failed.
-/// - Declare each hook once. If a type has both forms, only the synchronous one runs.
+/// - Declare each hook once. If a type has both forms, its actor runs only the synchronous one.
 /// - Generic code that wraps an `AsyncBehavior` calls its hooks with `try await`. From a synchronous function, it
 ///   reaches only the synchronous hooks.
 public protocol AsyncBehavior: ActorBehavior, SendableMetatype {
