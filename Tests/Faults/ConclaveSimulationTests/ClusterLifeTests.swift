@@ -54,7 +54,7 @@ import Testing
     }
 
     // The old machine connects while the slow disk of its successor delays the record of the new directory.
-    @Test("a replaced server that keeps running does not cut off the actors of its successor")
+    @Test("a replaced server that still runs does not cut off the actors of its successor")
     func oldMachine() throws {
         var options = options(.durable, seconds: 60)
         options.profile = .slow
