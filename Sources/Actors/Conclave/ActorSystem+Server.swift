@@ -1,4 +1,5 @@
 // A system has at most one Raft server. Its failure ends `run`. Without `run`, the program may start another server.
+// A supervisor that gives up for good counts as such a failure.
 
 extension ActorSystem {
     struct ServerState: Sendable {

@@ -3,12 +3,13 @@
 /// ```swift
 /// try system.spawn("bank") {
 ///     Supervisor(strategy: .oneForAll) { context in
-///         try context.spawn("cash", options: .permanent) { Account() }
-///         try context.spawn("fees", options: .permanent) { Account() }
+///         try context.spawn("cash") { Account() }
+///         try context.spawn("fees") { Account() }
 ///     }
 /// }
 /// ```
 ///
+/// Its children are `transient` unless their options say otherwise, so it restarts those that fail.
 /// If a child fails to start, the children before it are stopped and the supervisor's own start fails.
 public struct Supervisor: Behavior {
     /// A supervisor takes no messages.
@@ -50,8 +51,8 @@ extension ActorSystem {
     ///
     /// ```swift
     /// let (_, exchange) = try system.spawnSupervisor("exchange", strategy: .restForOne) { context in
-    ///     let rates = try context.spawn("rates", options: .permanent) { Rates() }
-    ///     let desk = try context.spawn("desk", options: .permanent) { Desk(rates: rates) }
+    ///     let rates = try context.spawn("rates") { Rates() }
+    ///     let desk = try context.spawn("desk") { Desk(rates: rates) }
     ///     return (rates: rates, desk: desk)
     /// }
     /// ```
@@ -62,7 +63,7 @@ extension ActorSystem {
     ///   - name: unique among the root's children.
     ///   - strategy: which children are restarted when one has failed.
     ///   - intensity: how often that may happen; nil for the default. One more failure ends the supervisor and its
-    ///     children.
+    ///     children, and `run` throws.
     ///   - autoShutdown: whether the supervisor ends when its significant children have ended.
     ///   - startChildren: spawns the children with the context that it gets.
     /// - Throws: `SpawnError`, or what `startChildren` throws. The children that have started are then stopped.

@@ -25,11 +25,27 @@ package struct ProcessSignal: Hashable, Sendable {
 
     package func send(to pid: Int32) { sendSignal(rawValue, to: pid) }
 
-    // The rest affects the whole process, so it is for programs and not for the libraries.
+    // The rest affects the whole process, so a library may use it only if the program asks for that.
 
     package func ignore() { signal(rawValue, SIG_IGN) }
 
     package func restoreDefault() { signal(rawValue, SIG_DFL) }
+
+    /// Lets `handler` take the signal. Returns a closure that restores what was set before.
+    package func handle(with handler: @convention(c) (Int32) -> Void) -> () -> Void {
+        var previous = sigaction()
+        sigaction(rawValue, nil, &previous)
+        signal(rawValue, handler)
+        return { sigaction(rawValue, &previous, nil) }
+    }
+
+    /// Writes one byte to a pipe that does not block. A signal's handler may call it.
+    package static func notify(pipe: Int32) {
+        let saved = errno
+        var byte: UInt8 = 0
+        _ = write(pipe, &byte, 1)  // a full pipe already has a byte for its reader
+        errno = saved
+    }
 
     package var isIgnored: Bool {
         let handler = signal(rawValue, SIG_IGN)

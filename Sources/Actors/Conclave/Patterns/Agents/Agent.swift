@@ -68,7 +68,7 @@ extension Context {
         rules: AgentRules<State> = AgentRules()
     ) throws -> Agent<State> {
         try rules.validator?(state)
-        let recipe = AgentRecipe(state, rules, restart: options.restart, AgentLoop())
+        let recipe = AgentRecipe(state, rules, restart: options.forChild(of: cell).restart, AgentLoop())
         return Agent(try spawn(name, options: options.forAgent, recipe.behavior), recipe, system)
     }
 }
@@ -285,7 +285,7 @@ extension Agent {
         let _: State = try await request(.restart(state, discardsMail: discardingHeld), timeout: .seconds(5))
     }
 
-    /// Stops the agent permanently, turning actions that have not run into dead letters.
+    /// Stops the agent permanently, after the actions that wait now.
     ///
     /// ```swift
     /// stock.stop()

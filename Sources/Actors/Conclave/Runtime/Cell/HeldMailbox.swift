@@ -25,9 +25,6 @@ extension ActorCell {
     /// Whether the actor is an agent that has failed. It may hold its mailbox for good, so no stop waits for it.
     var awaitsRestart: Bool { sideTable?.agentFailure != nil }
 
-    /// Whether a stop must wait for the hold.
-    var finishesHold: Bool { isInHold && life.phase == .running && onStop == .finishHandler && !awaitsRestart }
-
     func beginHold() {
         incarnation.pointee.awaitCount &+= 1
         incarnation.pointee.needsAttention = true

@@ -54,6 +54,23 @@ struct CapacityWaiterList {
 
     mutating func holdSignalsBehindLast() { holderOfSignals = last }
 
+    /// Takes the first signal that is wanted from behind a waiter.
+    func takeFirstSignal(where isWanted: (NodePointer) -> Bool) -> NodePointer? {
+        var candidate = holderOfSignals == nil ? nil : first
+        while let waiter = candidate {
+            var left = NodeChain()
+            var found: NodePointer?
+            while found == nil, let node = waiter.signals.popFirst() {
+                if isWanted(node) { found = node } else { left.append(node) }
+            }
+            left.append(emptying: &waiter.signals)
+            waiter.signals = left
+            if found != nil { return found }
+            candidate = waiter.next
+        }
+        return nil
+    }
+
     mutating func popFirst() -> CapacityWaiter? {
         guard let waiter = first else { return nil }
         _ = remove(waiter)

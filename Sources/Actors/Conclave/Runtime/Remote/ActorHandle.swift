@@ -45,8 +45,13 @@ package struct ActorHandle: Hashable, Sendable {
     /// Whether a stop restarts it.
     package var isPermanent: Bool { cell.resolved.restart == .permanent }
 
-    /// Like `ActorRef.stop` without the option `stopsAfterMail`.
+    /// Like `ActorRef.stop` with the option `OnStop.cancelHandler`.
     package func stopAtOnce() { cell.header.post(.stop) }
+
+    /// Ends a local actor for good, without its waiting mail. Its handler and open asks may continue until `cutoff`.
+    package func hurry(until cutoff: UInt64) { cell.resolved.hurry(until: cutoff) }
+
+    package func hurry(within time: Duration) { hurry(until: cell.system.timers.deadline(after: time)) }
 
     /// While an actor with a bounded mailbox is paused, it receives no further message or signal, so the mailbox fills.
     /// It can still be stopped at once.

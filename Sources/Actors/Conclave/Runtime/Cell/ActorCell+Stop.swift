@@ -1,0 +1,235 @@
+// A stop that lets the actor finish its work. The actor stays in the phase `running` meanwhile.
+//
+// It receives its mail up to an `EndOfMail`. Then its mailbox is *closed*: it receives only signals, such as the results
+// of its asks, and runs `batchEnded` after each. When no result is open, it begins to end. An actor without any work
+// skips all this. `StopLimit.swift` has the time limits.
+
+internal import Synchronization
+
+/// How far the stop of an actor has come.
+struct CellStop {
+    /// The calls of `ActorRef.stop` that have not taken effect, oldest first. They outlast an incarnation.
+    var requests: [EndOfMail] = []
+    /// How many of the stops that `ActorCell.endsOfMail` counts have taken effect in this incarnation.
+    var endsReached: UInt16 = 0
+    /// Messages that have reached the closed mailbox, for the next incarnation. A bounded mailbox keeps its own.
+    var kept = NodeChain()
+    var hasKeptMail = false
+    /// The actor ends without the results of its asks and work.
+    var skipsResults = false
+    /// A handler was cancelled because its time was over.
+    var isOverdue = false
+    var limit = StopLimit()
+}
+
+// The caller of these methods has the scheduling right.
+extension ActorCell {
+    /// Whether the actor has been told to stop, and has not begun to end.
+    var isFinishing: Bool {
+        life.isEndOrdered || incarnation.pointee.isClosed || sideTable?.stop.requests.isEmpty == false
+    }
+
+    /// Whether nothing but mail could keep the actor from ending now.
+    private var isAtRest: Bool {
+        guard life.phase == .running, !incarnation.pointee.isAwaiting else { return false }
+        return !incarnation.pointee.needsAttention && !incarnation.pointee.needsBatchEnd && !awaitsResults
+    }
+
+    var awaitsResults: Bool {
+        sideTable.map { !$0.asks.isEmpty || !$0.activities.work.isEmpty || !$0.unstashed.isEmpty } == true
+    }
+
+    // MARK: The ways to be stopped
+
+    func receive(request: EndOfMail) {
+        guard life.phase != .terminated, !request.isOver else { return }
+        ensureSideTable().stop.requests.append(request)
+        if life.phase == .suspended, countMessages(before: request) == 0 || onRestart == .discardMailbox {
+            return stopWhileSuspended()
+        }
+        cancelEndlessWork()
+        limitHandlers(since: now)
+    }
+
+    /// `ActorRef.stop` has found the actor idle, so the mail that waits now has come later.
+    func stopIdle(isLast: Bool) {
+        recordEndOfMail(isLast: isLast)
+        life.recordStop()
+        guard life.phase == .running, !isAtRest else { return take(life.receiveExit(.shutdown)) }
+        closeMailbox()
+        limitHandlers(since: now)
+    }
+
+    /// Lets the actor finish its work, as far as the order allows. The order kills nothing.
+    func finish(by order: EndOrder, wasOrdered: Bool) {
+        switch order.style {
+        case .atOnce: break
+        case .afterMail(let since):
+            if !wasOrdered, finishMail() { return }
+            limitHandlers(since: since)
+        case .afterHandler(let since):
+            if isAtRest { return take(life.receiveExit(.shutdown)) }
+            ensureSideTable().stop.skipsResults = true
+            closeMailbox()
+            limitHandlers(since: since)
+        case .hurried(let cutoff):
+            if life.phase == .starting || isAtRest { return take(life.receiveExit(.shutdown)) }
+            withSideTable { $0.stop.limit.cutoff = min($0.stop.limit.cutoff, cutoff) }
+            closeMailbox()
+            limitHandlers(since: order.time)
+        }
+    }
+
+    /// The significant children have ended.
+    func shutDownByItself() {
+        guard finishesMail, !isAtRest || !isMailboxEmpty else { return beginEnding(.shutdown) }
+        requestStop()
+    }
+
+    /// A linked actor's exit with `shutdown` has reached the front of the mailbox.
+    func stopWithPartner() {
+        if !passesMailOn { life.passEndOfMail() }
+        closeMailbox()
+    }
+
+    /// Ends a key's actor for good. Called by a signal, which has found that the actor has no work.
+    func endAsIdle() {
+        if case .brutalKill = shutdown { return orderEnd(isFinal: true) }
+        life.orderEnd(isUnlimited: !hasChosenShutdown)
+        closeMailbox()
+    }
+
+    /// Returns true if the actor has no work, and has begun to end.
+    private func finishMail() -> Bool {
+        if let signal = endOfQueue {
+            deliver(signal)
+            return false
+        }
+        // The restart that an earlier stop has asked for is off, so this incarnation gets the mail behind that stop.
+        if incarnation.pointee.isClosed, !life.isPastMail { reopenMailbox() }
+        let isLast = refuseLaterSenders(isOrdered: true)
+        guard isAtRest, isMailboxEmpty else {
+            cancelEndlessWork()
+            deliver(EndOfMail(of: self, isOrdered: true, isLast: isLast), isLast: isLast)
+            return false
+        }
+        recordEndOfMail(isLast: isLast, isOrdered: true)
+        take(life.receiveExit(.shutdown))
+        return true
+    }
+
+    // MARK: The end of the mail
+
+    /// Called in the mailbox loop.
+    func reach(_ end: EndOfMail) {
+        if end.isOver { return }
+        // The parent's order follows further back, and no restart would receive the messages in between.
+        let isSuperseded = !end.isOrdered && !end.isLast && life.isFinal
+        settle(end)
+        if !isSuperseded { closeMailbox() }
+    }
+
+    /// Lets a stop take effect in this incarnation.
+    private func settle(_ end: EndOfMail, isInTurn: Bool = true) {
+        end.isOver = true
+        sideTable?.stop.requests.removeAll { $0 === end }
+        if !end.isOrdered { life.recordStop() }
+        if isInTurn {
+            recordEndOfMail(isLast: end.isLast, isOrdered: end.isOrdered)
+        } else if end.isLast {
+            ensureSideTable().stop.endsReached += 1
+        }
+    }
+
+    private func recordEndOfMail(isLast: Bool, isOrdered: Bool = false) {
+        // A parent that is ending has forwarded all its messages.
+        if isOrdered, let delegate = lane?.delegate, parent?.isEndingChildren == true {
+            delegate.hasFinishedMail = true
+        }
+        guard isLast else { return }
+        life.passEndOfMail()
+        if restart != .temporary, !life.isFinal { ensureSideTable().stop.endsReached += 1 }
+    }
+
+    private func closeMailbox() {
+        incarnation.pointee.isClosed = true
+        incarnation.pointee.needsAttention = true
+        cancelEndlessWork()
+    }
+
+    /// An ask or background work has delivered its result, or was cancelled.
+    @inline(__always)
+    func recordResult(in sideTable: CellSideTable) {
+        sideTable.resourceOwner?.resultArrived()
+        if incarnation.pointee.isClosed { incarnation.pointee.needsAttention = true }
+    }
+
+    /// Ends the incarnation if it has no more work. Called between two handlers, while the mailbox is closed.
+    func continueStop() {
+        guard life.phase == .running, life.endReason == nil, !isInHold || awaitsRestart else { return }
+        if awaitsResults, finishesHandler, !awaitsRestart, let sideTable, !sideTable.stop.skipsResults {
+            sideTable.endTimers()  // they would begin new work
+            return limitResults()
+        }
+        guard incarnation.pointee.needsBatchEnd, !awaitsRestart else { return life.requestEnd(.shutdown) }
+        // Only the mailbox loop can call `batchEnded`.
+        putInFront(
+            MessageSignal { [self] _ in
+                incarnation.pointee.needsAttention = true
+                return false
+            }
+        )
+    }
+
+    // MARK: Failures during a stop
+
+    /// Called when the handler and the children of an ending incarnation are gone.
+    func endStop(_ sideTable: CellSideTable, _ reason: ExitReason) {
+        sideTable.ending.hasEndedStop = true
+        sideTable.stop.limit.cancelCheck(system.timers)
+        if sideTable.stop.isOverdue { reportOverdueHandler(reason) }
+        settleRequest(after: reason)
+        // Failed starts add up.
+        let handler = sideTable.stop.requests.isEmpty ? nil : sideTable.stop.limit.handler
+        sideTable.stop.limit = StopLimit(handler: handler)
+    }
+
+    /// Decides whether an incarnation that ends before the turn of `ActorRef.stop` is the one to be stopped.
+    ///
+    /// The actor restarts only while that shortens its mail. Failed starts count as one handler for the time limit.
+    private func settleRequest(after reason: ExitReason) {
+        guard let sideTable, let request = sideTable.stop.requests.first else { return }
+        var isHopeless = sideTable.stop.isOverdue || onRestart == .discardMailbox
+        if case .killed = reason { isHopeless = true }
+        if !isHopeless {
+            let ahead = countMessages(before: request)
+            isHopeless = ahead == 0 || !skipsStopping && exchange(&request.aheadAtFailure, with: ahead) <= ahead
+        }
+        if isHopeless { settle(request, isInTurn: false) }
+    }
+
+    func stopWhileSuspended() {
+        if let request = sideTable?.stop.requests.first { settle(request, isInTurn: false) }
+        take(life.receiveExit(.shutdown))
+    }
+
+    /// Forgets the stop of the last incarnation.
+    func resetStop(_ sideTable: CellSideTable) {
+        endsOfMail.subtract(exchange(&sideTable.stop.endsReached, with: 0), ordering: .relaxed)
+        sideTable.stop.skipsResults = false
+        sideTable.stop.isOverdue = false
+        sideTable.ending.hasEndedStop = false
+        sideTable.isDown.store(false, ordering: .relaxed)
+    }
+}
+
+extension UnsafeMutablePointer where Pointee == Incarnation {
+    /// Whether `batchEnded` must run before the runtime attends to an actor whose mailbox is closed.
+    @usableFromInline @inline(never)
+    func mayEndLastBatch() -> Bool {
+        call { cell in
+            guard cell.life.phase == .running else { return false }
+            return cell.life.endReason?.isNormal ?? !cell.isInHold
+        } ?? false
+    }
+}

@@ -1,0 +1,76 @@
+// Reports the work that a stop has given up.
+
+internal import Synchronization
+
+extension ActorSystem {
+    /// Makes `run` throw. Call it only during a shutdown.
+    package func recordLoss(messages: Int = 0, hooks: Int = 0, of actor: @autoclosure () -> String) {
+        guard messages > 0 || hooks > 0 else { return }
+        // The path is made outside of the lock, because it may describe a key, and only for the first loss of a kind.
+        let known = endReport.loss.withLock { $0 } ?? IncompleteShutdown()
+        let path = messages > 0 && known.droppedMessages == 0 || hooks > 0 && known.unfinishedHooks == 0 ? actor() : ""
+        endReport.loss.withLock { loss in
+            loss = loss ?? IncompleteShutdown()
+            loss?.add(messages: messages, hooks: hooks) { path }
+        }
+    }
+}
+
+// The caller of these methods has the scheduling right.
+extension ActorCell {
+    private var lineage: some Sequence<ActorCell> { sequence(first: self, next: \.parent) }
+
+    /// Whether the option `brutalKill`, of this actor or of an ancestor, has ended it.
+    var isKilledByChoice: Bool {
+        guard case .killed = life.endReason else { return false }
+        return lineage.contains { $0.shutdown == .brutalKill }
+    }
+
+    /// The actor ends without `stopping`, or in the middle of it.
+    func recordSkippedHook() {
+        guard system.shutdownPlan != nil, !header.pointee.runtime.isSupervisor, !isKilledByChoice,
+            lineage.first(where: { $0.markedOrigin != .parent })?.markedOrigin != .library
+        else { return }
+        system.recordLoss(hooks: 1, of: path)
+    }
+
+    /// The stash returns to the mailbox next, where its messages would look as if they had come after the stop.
+    func recordStashLeft() {
+        guard life.isPastMail, let sideTable, case let count = sideTable.stash.count + sideTable.unstashed.count,
+            count > 0, !takesRoutineMessages, !isKilledByChoice
+        else { return }
+        if system.endReport.isShuttingDown { return system.recordLoss(messages: count, of: path) }
+        system.endReport.recordDropped(0, for: path, by: self, isAccepted: true)
+    }
+
+    /// A cancelled handler has thrown, so the shutdown's line counts its message as dropped.
+    func recordCancelledMessage() {
+        // Relaxed: the caller has the scheduling right.
+        guard sideTable?.stop.isOverdue == true, system.endReport.isShuttingDown, !isStarting.load(ordering: .relaxed),
+            !takesRoutineMessages
+        else { return }
+        system.endReport.recordDropped(for: path)
+    }
+
+    func reportOverdueHandler(_ reason: ExitReason) {
+        // Relaxed: the caller has the scheduling right.
+        let isStart = isStarting.load(ordering: .relaxed)
+        if isStart, reason.isNormal { recordSkippedHook() }
+        reportCancellation(of: isStart ? "its `started` hook" : "a handler")
+    }
+
+    func reportCancelled(asks: Bool, work: Bool) {
+        let parts = [asks ? "open asks" : nil, work ? "work of context.run" : nil].compactMap(\.self)
+        if !parts.isEmpty { reportCancellation(of: parts.joined(separator: " and ")) }
+    }
+
+    private func reportCancellation(of what: String) {
+        let path = path
+        let text =
+            "the stop of \(path.forLog) cancelled \(what) that did not finish in time. Raise its shutdown time. "
+            + "For endless work, use context.subscribe or onStop: .cancelHandler."
+        let line = LogLine(.warning, text, event: "workCancelled", ["actor": path])
+        if !system.endReport.isShuttingDown || system.endReport.printed.admit() { system.defaultLog.print(line) }
+        system.logLines.publish(line)
+    }
+}
