@@ -20,7 +20,7 @@ import Testing
             switch order {
             case 0: .restart(notBefore: 0, isAnswered: false)
             case 1: .kill(at: second)
-            default: .end(EndOrder(isFinal: false, kills: false, deadline: order * second))
+            default: .end(EndOrder(deadline: order * second, isFinal: false, kills: false))
             }
         }
 

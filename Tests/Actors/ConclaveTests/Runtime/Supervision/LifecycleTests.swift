@@ -15,7 +15,7 @@ import Testing
     }
 
     private func order(isFinal: Bool, kills: Bool = false) -> EndOrder {
-        EndOrder(isFinal: isFinal, kills: kills, deadline: nil)
+        EndOrder(isFinal: isFinal, kills: kills)
     }
 
     @Test("the restart type decides which ends lead to another incarnation")
@@ -80,7 +80,7 @@ import Testing
             Issue.record("\(life)")
             return
         }
-        guard case .limitTime = life.receiveOrder(order(isFinal: true)) else {
+        guard case .nothing = life.receiveOrder(order(isFinal: true)) else {
             Issue.record("\(life)")
             return
         }
