@@ -41,7 +41,7 @@ import Testing
             return job
         }
         func submit(_ job: Int, timeout: Duration) throws -> ActorRef<AsyncPuppet.Message> {
-            let caller = try world.system.spawn { AsyncPuppet() }
+            let caller = try world.system.spawn(options: .cancelling) { AsyncPuppet() }
             caller.act { _ in results.note(await askFailure { try await pool.submit(job, timeout: timeout) }) }
             world.settle()
             return caller

@@ -191,7 +191,7 @@ import Testing
         let options = SpawnOptions(mailbox: .bounded(1, overflow: .dropNewest))
         let listener = try world.system.spawn("listener", options: options) { Noter(name: "", journal: Journal()) }
         world.system.events.subscribe(listener) { _ in "event" }
-        let actor = try world.system.spawn("actor") { Puppet() }
+        let actor = try world.system.spawn("actor", options: .cancelling) { Puppet() }
         for _ in 0..<10 { actor.act { _ in } }
         actor.stop()
         world.settle()

@@ -72,7 +72,7 @@ import Testing
                 for kind in ActorKind.allCases {
                     let specimen = Specimen(kind, failsToStart: true, failureOutput: .standardError)
                     if Self.startedElsewhere.contains(kind) {
-                        try await specimen.start()
+                        try await specimen.start(SpawnOptions(restart: .temporary))
                         #expect(try await specimen.outcome() == ["failed", "ended failed(Planned())"], "\(kind)")
                     } else {
                         await #expect(throws: Planned.self, "\(kind)") { try await specimen.start() }

@@ -59,7 +59,7 @@ import Testing
         for wanted in [RestartType.permanent, .transient, .temporary] {
             // A job's error goes to its caller (pool-3), and a temporary agent waits for `restart` (agent-4).
             if ending.isThrowing, kind == .poolWorker || (kind == .agent && wanted == .temporary) { continue }
-            let specimen = try await Specimen.started(kind, SpawnOptions(restart: wanted, onStop: .finishHandler))
+            let specimen = try await Specimen.started(kind, SpawnOptions(restart: wanted))
             let hooksAtFailure = Journal<[String]>()
             specimen.system.onEvent { if case .actorFailed = $0 { hooksAtFailure.note(Self.hooks(of: specimen)) } }
             let call = HungCall()
@@ -68,8 +68,8 @@ import Testing
                 if ending == .stopsItself { context.stop() }
                 if ending.isThrowing { throw Planned() }
             }
-            try await specimen.sendNote("waiting")
             if ending == .stop || ending == .stopAndThrowing { specimen.actor.stop() }
+            try await specimen.sendNote("waiting")
             if ending == .kill { specimen.actor.kill() }
             #expect(await call.release())
 

@@ -70,6 +70,11 @@ func describe<Value>(_ result: Result<Value, any Error>) -> String {
     }
 }
 
+extension SpawnOptions {
+    /// For an actor whose stop cancels its work, and drops its mail.
+    static let cancelling = SpawnOptions(onStop: .cancelHandler)
+}
+
 /// The failure that tests throw.
 struct Planned: Error {}
 

@@ -9,7 +9,7 @@ internal import Synchronization
 /// How far the stop of an actor has come.
 struct CellStop {
     /// The calls of `ActorRef.stop` that have not taken effect, oldest first. They outlast an incarnation.
-    var requests: [EndOfMail] = []
+    var requests: ArraySlice<EndOfMail> = []
     /// How many of the stops that `ActorCell.endsOfMail` counts have taken effect in this incarnation.
     var endsReached: UInt16 = 0
     /// Messages that have reached the closed mailbox, for the next incarnation. A bounded mailbox keeps its own.
@@ -44,11 +44,19 @@ extension ActorCell {
     func receive(request: EndOfMail) {
         guard life.phase != .terminated, !request.isOver else { return }
         ensureSideTable().stop.requests.append(request)
-        if life.phase == .suspended, countMessages(before: request) == 0 || onRestart == .discardMailbox {
-            return stopWhileSuspended()
-        }
+        guard sideTable?.stop.requests.count == 1 else { return }
         cancelEndlessWork()
-        limitHandlers(since: now)
+        resumeRequests()
+    }
+
+    /// Limits the wait of the requests. A suspended actor without mail has nothing to wait for.
+    func resumeRequests() {
+        guard let last = sideTable?.stop.requests.last else { return }
+        guard life.phase == .suspended, onRestart == .discardMailbox || countMessages(before: last) == 0 else {
+            return limitHandlers(since: now)
+        }
+        while let request = sideTable?.stop.requests.first { settle(request, isInTurn: false) }
+        take(life.receiveExit(.shutdown))
     }
 
     /// `ActorRef.stop` has found the actor idle, so the mail that waits now has come later.
@@ -132,7 +140,8 @@ extension ActorCell {
     /// Lets a stop take effect in this incarnation.
     private func settle(_ end: EndOfMail, isInTurn: Bool = true) {
         end.isOver = true
-        sideTable?.stop.requests.removeAll { $0 === end }
+        // Concurrent callers may be in another order than in the mailbox.
+        while sideTable?.stop.requests.first?.isOver == true { sideTable?.stop.requests.removeFirst() }
         if !end.isOrdered { life.recordStop() }
         if isInTurn {
             recordEndOfMail(isLast: end.isLast, isOrdered: end.isOrdered)
@@ -211,6 +220,8 @@ extension ActorCell {
     func stopWhileSuspended() {
         if let request = sideTable?.stop.requests.first { settle(request, isInTurn: false) }
         take(life.receiveExit(.shutdown))
+        sideTable?.stop.limit.handler = nil
+        resumeRequests()
     }
 
     /// Forgets the stop of the last incarnation.

@@ -1,4 +1,4 @@
-import Conclave
+@testable import Conclave
 import ConclaveTestSupport
 import Dispatch
 import Testing
@@ -290,6 +290,7 @@ import Testing
             #expect(try await agent.get() == 11 * round)
         }
         agent.stop()
+        _ = try await agent.terminated()
         #expect(await !agent.settled())
         await system.shutdown()
         #expect(system.liveTimerCount == 0)
@@ -368,7 +369,7 @@ import Testing
         #expect(action == nil)
     }
 
-    @Test("when an agent ends, held actions become dead letters and asks fail at once", .proves("mail-4"))
+    @Test("when an agent is killed, held actions become dead letters and asks fail at once", .proves("mail-4"))
     func heldAtTheEnd() async throws {
         let system = ActorSystem("agents")
         let gate = DispatchSemaphore(value: 0)
@@ -381,7 +382,7 @@ import Testing
             let actor = await system.snapshot()["/agent"]
             return actor?.state == .handling && actor?.mailboxDepth == 3
         }
-        agent.stop()
+        agent.ref?.kill()
         gate.signal()
         _ = try await agent.terminated()  // the reason is unknown if it has already ended
         #expect(await !settled)

@@ -185,7 +185,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
         await world.shutdown()
     }
 
-    @Test("a worker takes its next job without the pool, but not after a stop", arguments: [false, true])
+    @Test("a worker takes its next job without the pool, also after a stop", arguments: [false, true])
     func pullsItself(stops: Bool) async throws {
         let world = SteppedWorld()
         let begun = Journal<Int>()
@@ -201,9 +201,9 @@ private func text(_ result: Result<Int, any Error>) -> String {
         world.scheduler.step()  // the pool gives the first one to its worker
         if stops { pool.stop() }
         world.scheduler.step()  // the worker
-        #expect(begun.entries == (stops ? [1] : [1, 2]))
+        #expect(begun.entries == [1, 2])
         world.settle()
-        #expect(results.entries == ["1", stops ? "stopped(shutdown)" : "2"])
+        #expect(results.entries == ["1", "2"])
         await world.shutdown()
     }
 

@@ -102,7 +102,7 @@ import Testing
     func waitingQuestions() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
-        let server = try world.system.spawn { Puppet() }
+        let server = try world.system.spawn(options: .cancelling) { Puppet() }
         let asker = try world.system.spawn { Puppet(journal) }
         asker.act { context in
             context.ask(server, { .count($0) }, { .note(describe($0)) })

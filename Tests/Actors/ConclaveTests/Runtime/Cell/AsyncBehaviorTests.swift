@@ -223,10 +223,10 @@ private func inSystem(
                 await Task.yield()
                 context.stop()
             }
-            #expect(await journal.first(1) == ["normal"])
+            #expect(await journal.first(2) == ["batch", "normal"])
             let second = try system.spawn { AsyncPuppet(journal) }
             try await second.settle()
-            #expect(await journal.first(2).last == "batch")
+            #expect(await journal.first(3).last == "batch")
             second.stop()
             _ = try await second.terminated()
             #expect(journal.entries.last == "shutdown")

@@ -118,25 +118,25 @@ import Testing
     }
 
     @Test(
-        "with finishHandler, a stop lets the actor finish one message",
+        "a stop lets a busy actor finish its handler and its mail",
         .proves("shape-6"),
         arguments: Way.allCases,
         [false, true]
     )
     func finishes(_ way: Way, byParent: Bool) async throws {
-        let actor = try spawn(way, SpawnOptions(onStop: .finishHandler))
+        let actor = try spawn(way)
         let stop: @Sendable () -> Void = { if byParent { world.system.stop(actor) } else { actor.stop() } }
         world.system.timers.add(TimerCallback { _ in stop() }, deadline: world.time.now + 1_000_000_000)
         actor.send(.job(.seconds(3)))
-        actor.send(.note("lost"))
+        actor.send(.note("next"))
         run(until: 3)
-        #expect(journal.entries == ["done", "shutdown"])
+        #expect(journal.entries == ["done", "next", "shutdown"])
         await world.shutdown()
     }
 
-    @Test("the shutdown timeout ends a wait that finishHandler allows", .proves("shape-6"), arguments: Way.waiting)
+    @Test("the shutdown timeout cancels a wait, and stopping runs", .proves("shape-6"), arguments: Way.waiting)
     func finishesInTime(_ way: Way) async throws {
-        let actor = try spawn(way, SpawnOptions(restart: .permanent, onStop: .finishHandler))
+        let actor = try spawn(way, .permanent)
         actor.send(.job(.seconds(60)))
         world.settle()
         world.system.stop(actor)
@@ -144,13 +144,13 @@ import Testing
         #expect(!actor.cell.isKnownToHaveEnded)
         run(until: 5)
         #expect(actor.cell.isKnownToHaveEnded)
-        #expect(journal.entries == [])
+        #expect(journal.entries == ["shutdown"])
         await world.shutdown()
     }
 
-    @Test("a stop cancels the wait", .proves("shape-5", "shape-6"), arguments: Way.waiting)
+    @Test("with cancelHandler, a stop cancels the wait", .proves("shape-5", "shape-6"), arguments: Way.waiting)
     func stop(_ way: Way) async throws {
-        let actor = try spawn(way)
+        let actor = try spawn(way, .cancelling)
         actor.send(.job(.seconds(60)))
         world.settle()
         actor.stop()

@@ -91,6 +91,8 @@ import Testing
             #expect(!actor.cell.isKnownToHaveEnded)
             world.advance(by: .seconds(wait))
         }
+        #expect(!actor.cell.isKnownToHaveEnded)
+        world.advance(by: .seconds(1))  // the time to return after the cancellation
         #expect(actor.cell.isKnownToHaveEnded)
         gate.open()
         await world.shutdown()
@@ -107,14 +109,13 @@ import Testing
         #expect(world.scheduler.checks.entries.last == world.time.now + grace)
         world.settle()
 
-        var options = SpawnOptions(shutdown: .timeout(.seconds(5)))
-        options.stopsAfterMail = true
-        let finishing = try world.system.spawn(options: options) { Puppet() }
+        let finishing = try world.system.spawn { Puppet() }
+        finishing.send(.note("waits"))
         world.system.stop(finishing)
         world.scheduler.step()
         let before = world.scheduler.checks.entries.count
-        world.time.advance(by: .seconds(5))
-        #expect(Array(world.scheduler.checks.entries[before...]) == [world.time.now + grace])
+        world.time.advance(by: .milliseconds(500))
+        #expect(Array(world.scheduler.checks.entries[before...]) == [world.time.now + 5_000_000_000 + grace])
         await world.shutdown()
     }
 

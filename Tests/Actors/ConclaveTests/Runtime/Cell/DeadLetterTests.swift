@@ -31,7 +31,7 @@ import Testing
     @Test("messages sent while a long mailbox is discarded become dead letters at once")
     func sentMeanwhile() async throws {
         let world = SteppedWorld()
-        let dead = try world.system.spawn { Puppet() }
+        let dead = try world.system.spawn(options: .cancelling) { Puppet() }
         let made = Counter()
         world.system.onEvent { if case .deadLetter = $0 { made.up() } }
         let counts = Journal<Int>()
@@ -96,7 +96,7 @@ import Testing
         }
         let world = SteppedWorld()
         let journal = Journal<Int>()
-        let taker = try world.system.spawn { Taker() }
+        let taker = try world.system.spawn(options: .cancelling) { Taker() }
         for _ in 0..<10 { taker.send(Tracked(journal)) }
         world.settle()
         #expect(journal.entries.count == 10)

@@ -20,7 +20,7 @@ import Testing
         let replies = Journal<Reply<Int>>()
         let live = Counter()
         let keeper = try world.system.spawn { Keeper(replies: replies) }
-        let asker = try world.system.spawn(options: SpawnOptions(restart: restart)) { Puppet() }
+        let asker = try world.system.spawn(options: SpawnOptions(restart: restart, onStop: .cancelHandler)) { Puppet() }
         asker.act { context in
             for _ in 0..<3 {
                 let payload = Payload(live)

@@ -127,7 +127,9 @@ import Testing
 
     @Test("a cancellation handler may wait for a handler that uses its context", .proves("task-12"))
     func cancellation() async throws {
-        let actor = try system.spawn(options: SpawnOptions(shutdown: .infinite)) { AsyncPuppet() }
+        let actor = try system.spawn(options: SpawnOptions(shutdown: .infinite, onStop: .cancelHandler)) {
+            AsyncPuppet()
+        }
         let isCancelling = DispatchSemaphore(value: 0)
         let hasCalled = DispatchSemaphore(value: 0)
         let wait: @Sendable (DispatchSemaphore) -> Void = { journal.note("\($0.wait(timeout: .now() + 45))") }

@@ -89,7 +89,9 @@ import Testing
     @Test("a stop does not wait for the Swift actor's next caller", .proves("task-9", "shape-5"))
     func stopBesideNextCaller() async throws {
         // A kill would cancel the handler too.
-        let actor = try system.spawn(options: SpawnOptions(shutdown: .infinite)) { AsyncPuppet() }
+        let actor = try system.spawn(options: SpawnOptions(shutdown: .infinite, onStop: .cancelHandler)) {
+            AsyncPuppet()
+        }
         let suspended = Journal<CheckedContinuation<Void, Never>>()
         let gate = DispatchSemaphore(value: 0)
         let block: @Sendable () -> Void = {

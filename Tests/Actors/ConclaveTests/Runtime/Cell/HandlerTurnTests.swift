@@ -156,7 +156,9 @@ import Testing
 
     @Test("a stop cancels a handler whose child task blocks in a Swift actor", .proves("shape-5"))
     func stopped() async throws {
-        let actor = try system.spawn(options: SpawnOptions(shutdown: .infinite)) { AsyncPuppet() }
+        let actor = try system.spawn(options: SpawnOptions(shutdown: .infinite, onStop: .cancelHandler)) {
+            AsyncPuppet()
+        }
         actor.act { _ in
             async let _: Void = shared.run { _ in
                 actor.stop()

@@ -26,17 +26,20 @@ import Testing
         try world.system.spawn(options: options) { [journal] in Puppet(journal) }
     }
 
-    @Test("a stop with finishHandler does not wait for holds that begin after it", .proves("shape-6"))
+    @Test("a stop waits for a chain of holds as for one handler", .proves("shape-6"))
     func chain() async throws {
         let next = try asking()
         let keeper = try world.system.spawn { [replies] in Keeper(replies: replies) }
-        let actor = try asker(SpawnOptions(onStop: .finishHandler))
+        let actor = try asker()
         actor.act { $0.ask(keeper, holdingMailbox: true, { $0 }, { _ in .act(next) }) }
         world.settle()
         actor.stop()
         world.settle()
+        world.advance(by: .seconds(3))
         replies.entries[0](1)
         world.settle()
+        #expect(replies.entries.map(\.isAwaited) == [false, true])
+        world.advance(by: .seconds(2))
         #expect(replies.entries.map(\.isAwaited) == [false, false])
         #expect(ActorHandle(actor).isKnownToHaveEnded)
         await world.shutdown()
@@ -113,7 +116,7 @@ import Testing
 
     @Test("a restart ends the hold, and the late answer does not end the next one", .proves("ask-13"))
     func restart() async throws {
-        let actor = try asker(.permanent)
+        let actor = try asker(SpawnOptions(restart: .permanent, onStop: .cancelHandler))
         let ask = try asking()
         for message in [Puppet.Message.act(ask), .note("first"), .act(ask), .note("second")] { actor.send(message) }
         world.settle()
@@ -128,9 +131,9 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a stop during the hold makes dead letters of the waiting messages alone", .proves("ask-13"))
+    @Test("a fast stop during the hold makes dead letters of the waiting messages alone", .proves("ask-13"))
     func stop() async throws {
-        let actor = try asker()
+        let actor = try asker(.cancelling)
         actor.act(try asking())
         actor.send(.note("lost"))
         world.settle()

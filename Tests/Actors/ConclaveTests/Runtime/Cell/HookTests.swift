@@ -140,9 +140,9 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a stop cancels an asynchronous started, and stopping does not run", .proves("shape-11"))
+    @Test("a fast stop cancels an asynchronous started, and stopping does not run", .proves("shape-11"))
     func stopDuringStart() async throws {
-        try world.system.spawn("cart") { Cart(journal: journal, save: { _ in }) }.stop()
+        try world.system.spawn("cart", options: .cancelling) { Cart(journal: journal, save: { _ in }) }.stop()
         world.settle()
         #expect(journal.entries == [])
         #expect(events.entries == ["/cart ended: shutdown"])

@@ -146,16 +146,16 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("the shutdown timeout kills an actor that has not finished its mail", .proves("stop-8"))
+    @Test("the shutdown timeout limits each handler, and not their sum", .proves("stop-8"))
     func timeout() async throws {
         let options = finishing(SpawnOptions(shutdown: .timeout(.milliseconds(2_500))))
         let store = try world.system.spawn("store", options: options) { SlowStore(store: Store(written: written)) }
         for row in 1...9 { store.send(row) }
         world.system.stop(store)
         world.settle()
-        for _ in 1...5 { world.advance(by: .milliseconds(500)) }
-        #expect(ends.entries == ["killed"])
-        #expect(lines.entries.last == "6 messages were dropped when actors ended, the first for /store")
+        for _ in 1...18 { world.advance(by: .milliseconds(500)) }
+        #expect(ends.entries == ["shutdown"])
+        #expect(world.system.deadLetterCount == 0)
         await world.shutdown()
     }
 

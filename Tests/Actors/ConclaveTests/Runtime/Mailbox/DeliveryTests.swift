@@ -52,11 +52,11 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a stop overtakes messages, which become dead letters", .proves("mail-3"))
+    @Test("with cancelHandler, a stop overtakes messages, which become dead letters", .proves("mail-3"))
     func stopOvertakes() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
-        let actor = try world.system.spawn { Puppet(journal) }
+        let actor = try world.system.spawn(options: .cancelling) { Puppet(journal) }
         for number in 0..<3 { actor.send(.note("\(number)")) }
         actor.stop()
         world.settle()

@@ -108,7 +108,7 @@ import Testing
             do { try await actor.sendWhenRoom(.note("too late")) } catch { outcome.note("\(error)") }
             do { try await actor.sendWhenRoom(.note("later still")) } catch { outcome.note("\(error)") }
         }
-        actor.stop()
+        ActorHandle(actor).stopAtOnce()
         world.settle()
         await task.value
         #expect(outcome.entries == Array(repeating: "\(SendError.ended(.shutdown))", count: 2))
@@ -221,7 +221,7 @@ import Testing
         let asker = try world.system.spawn { Puppet(journal) }
         asker.act { $0.ask(actor, { .count($0) }, { .note(describe($0)) }) }
         world.scheduler.stepNewest()
-        actor.stop()
+        ActorHandle(actor).stopAtOnce()
         world.settle()
         #expect(journal.entries == ["noProcess"])
         await world.shutdown()

@@ -65,7 +65,7 @@ import Testing
                     failureOutput: .standardError
                 )
                 try system.spawn("parent") { Puppet() }.act { context in
-                    let child = try context.spawn("child") { Puppet() }
+                    let child = try context.spawn("child", options: .cancelling) { Puppet() }
                     for _ in 0..<3 { child.send(.note("lost")) }
                     context.stop()
                 }

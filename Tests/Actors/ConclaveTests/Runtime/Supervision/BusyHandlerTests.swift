@@ -32,7 +32,8 @@ import Testing
         [ActorThreads.workers, .ownThread]
     )
     func handler(cause: Cause, threads: ActorThreads) async throws {
-        let options = SpawnOptions(shutdown: .infinite, runsOn: threads, mailbox: .bounded(1, overflow: .fail))
+        var options = SpawnOptions(shutdown: .infinite, runsOn: threads, mailbox: .bounded(1, overflow: .fail))
+        if cause == .stop || cause == .parent { options.onStop = .cancelHandler }
         let actor = try system.spawn(options: options) { AsyncPuppet(journal) }
         actor.act { _ in try compute() }
         _ = await journal.first(1)
@@ -52,9 +53,28 @@ import Testing
         await system.shutdown()
     }
 
+    @Test("a handler that computes for its whole time is cancelled", .proves("shape-6"), arguments: [false, true])
+    func overdue(byParent: Bool) async throws {
+        let options = SpawnOptions(shutdown: .timeout(.seconds(1)))
+        let actor = try system.spawn(options: options) { AsyncPuppet(journal) }
+        let (gate, begun) = (AsyncGate(), Journal<Void>())
+        actor.act { _ in
+            begun.note(())
+            await gate.wait()
+        }
+        _ = await begun.first(1)
+        actor.act { _ in try compute() }
+        actor.act { _ in journal.note("next message") }
+        if byParent { system.stop(actor) } else { actor.stop() }
+        gate.open()
+        _ = try await actor.terminated()
+        #expect(journal.entries.filter { $0 != "batch" } == ["computes", "shutdown"])
+        await system.shutdown()
+    }
+
     @Test("a stop cancels a child task whose job is ahead of it", .proves("shape-6"))
     func childTask() async throws {
-        let actor = try system.spawn { AsyncPuppet(journal) }
+        let actor = try system.spawn(options: .cancelling) { AsyncPuppet(journal) }
         actor.act { _ in
             async let child: Void = compute()
             actor.stop()
@@ -73,7 +93,8 @@ import Testing
             myself.stop()
             try compute()
         }
-        try system.spawn(options: .permanent) { Loader(load: load, journal: journal) }
+        let options = SpawnOptions(restart: .permanent, onStop: .cancelHandler)
+        try system.spawn(options: options) { Loader(load: load, journal: journal) }
         #expect(await journal.first(3) == ["computes", "computes", "started"])
         #expect(system.counts.failures == 0)
         await system.shutdown()
@@ -94,7 +115,7 @@ import Testing
 
     @Test("a monitor and a kill that wait behind a cancelled handler still count", arguments: [false, true])
     func waitingMail(kills: Bool) async throws {
-        let actor = try system.spawn { AsyncPuppet() }
+        let actor = try system.spawn(options: .cancelling) { AsyncPuppet() }
         actor.act { _ in
             defer { if kills { actor.kill() } }
             try compute()

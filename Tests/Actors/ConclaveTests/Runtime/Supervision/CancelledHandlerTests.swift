@@ -44,7 +44,7 @@ import Testing
     func cancelled(place: Place) async throws {
         let lines = Journal<LogLine>()
         system.onLog { lines.note($0) }
-        let options = SpawnOptions { [journal] _ in
+        let options = SpawnOptions(onStop: .cancelHandler) { [journal] _ in
             journal.note("onFailure")
             return .restart
         }
@@ -61,7 +61,7 @@ import Testing
 
     @Test("an error of a handler that may finish is a failure, even after a stop", .proves("shape-14", "stop-18"))
     func notCancelled() async throws {
-        let options = SpawnOptions(restart: .transient, onStop: .finishHandler)
+        let options = SpawnOptions.transient
         let actor = try system.spawn("actor", options: options) { AsyncPuppet() }
         let gate = AsyncGate()
         actor.act { [journal] _ in
@@ -71,7 +71,6 @@ import Testing
         }
         _ = await journal.first(1)
         actor.stop()
-        try await waitUntil { await system.snapshot()["/actor"]?.state == .ending }
         gate.open()
         #expect(await journal.first(2) == ["waits", "failed(Planned())"])
         #expect(system.counts.failures == 1)

@@ -57,7 +57,7 @@ import Testing
     @Test("by default, stop outlasts the shutdown time of a hung child", .proves("restart-14"), arguments: [5, 60])
     func hungChild(seconds: Int) async throws {
         world.scheduler.release()
-        let options = SpawnOptions(shutdown: seconds == 5 ? nil : .timeout(.seconds(seconds)))
+        let options = SpawnOptions(shutdown: seconds == 5 ? nil : .timeout(.seconds(seconds)), onStop: .cancelHandler)
         let rooms = try world.system.spawn { DynamicSupervisor(options: options) { (_: Int) in AsyncPuppet() } }
         let child = try await rooms.start(1)
         let gate = AsyncGate()

@@ -239,7 +239,7 @@ import Testing
             context.myself.stop()
         }
         pair.world.settle()
-        #expect(pair.journal.entries == ["b shutdown", "first", "a shutdown"])
+        #expect(pair.journal.entries == ["first", "b shutdown", "a shutdown"])
         await pair.world.shutdown()
     }
 

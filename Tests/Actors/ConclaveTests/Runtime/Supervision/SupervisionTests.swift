@@ -233,7 +233,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a child is killed, or gets limited or unlimited time, as its shutdown says", .proves("stop-2"))
+    @Test("brutalKill kills a whole subtree, and a timeout does not limit the children", .proves("stop-2"))
     func shutdownKinds() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -263,7 +263,7 @@ import Testing
         world.scheduler.runNewestFirst()
         #expect(
             journal.entries == [
-                "/p/late/slow killed", "/p/late killed", "/p/killed/slow killed", "/p/killed killed", "/p shutdown",
+                "/p/late/slow shutdown", "/p/late shutdown", "/p/killed/slow killed", "/p/killed killed", "/p shutdown",
             ]
         )
         await world.shutdown()
