@@ -170,7 +170,9 @@ extension ActorCell {
     @inline(__always)
     func recordResult(in sideTable: CellSideTable) {
         sideTable.resourceOwner?.resultArrived()
-        if incarnation.pointee.isClosed { incarnation.pointee.needsAttention = true }
+        if incarnation.pointee.isClosed || sideTable.stop.limit.handler != nil {
+            incarnation.pointee.needsAttention = true
+        }
     }
 
     /// Ends the incarnation if it has no more work. Called between two handlers, while the mailbox is closed.
