@@ -114,7 +114,11 @@ extension ActorCell {
             return false
         }
         // The restart that an earlier stop has asked for is off, so this incarnation gets the mail behind that stop.
-        if incarnation.pointee.isClosed, !life.isPastMail { reopenMailbox() }
+        if incarnation.pointee.isClosed, !life.isPastMail {
+            reopenMailbox()
+            sideTable?.stop.limit.results = nil
+            sideTable?.stop.skipsResults = false
+        }
         let isLast = refuseLaterSenders(isOrdered: true)
         guard isAtRest, isMailboxEmpty else {
             cancelEndlessWork()
@@ -229,6 +233,10 @@ extension ActorCell {
     /// Forgets the stop of the last incarnation.
     func resetStop(_ sideTable: CellSideTable) {
         endsOfMail.subtract(exchange(&sideTable.stop.endsReached, with: 0), ordering: .relaxed)
+        if sideTable.stop.requests.isEmpty {
+            sideTable.stop.limit.cancelCheck(system.timers)
+            sideTable.stop.limit = StopLimit()
+        }
         sideTable.stop.skipsResults = false
         sideTable.stop.isOverdue = false
         sideTable.ending.hasEndedStop = false
