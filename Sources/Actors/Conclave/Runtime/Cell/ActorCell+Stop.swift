@@ -56,11 +56,18 @@ extension ActorCell {
             return limitHandlers(since: now)
         }
         while let request = sideTable?.stop.requests.first { settle(request, isInTurn: false) }
+        dropSpentStops()
         take(life.receiveExit(.shutdown))
     }
 
     /// `ActorRef.stop` has found the actor idle, so the mail that waits now has come later.
     func stopIdle(isLast: Bool) {
+        if let sideTable, sideTable.stop.hasKeptMail {
+            // The stop is for the incarnation that receives that mail.
+            let end = EndOfMail(of: self, isOrdered: false, isLast: isLast)
+            sideTable.stop.kept.append(end.makeNode(ThreadState.current))
+            return receive(request: end)
+        }
         recordEndOfMail(isLast: isLast)
         life.recordStop()
         guard life.phase == .running, !isAtRest else { return take(life.receiveExit(.shutdown)) }
@@ -218,7 +225,8 @@ extension ActorCell {
         if case .killed = reason { isHopeless = true }
         if !isHopeless {
             let ahead = countMessages(before: request)
-            isHopeless = ahead == 0 || !skipsStopping && exchange(&request.aheadAtFailure, with: ahead) <= ahead
+            let hasStarted = incarnation.pointee.hasBehavior && !skipsStopping
+            isHopeless = ahead == 0 || hasStarted && exchange(&request.aheadAtFailure, with: ahead) <= ahead
         }
         if isHopeless { settle(request, isInTurn: false) }
     }

@@ -47,7 +47,7 @@ extension ActorRef {
 
 /// Code that carries no data, and so is no dead letter.
 final class WakeSignal<Opened: Behavior>: CodeSignal<Opened> {
-    override func discard() -> Bool { false }
+    override var carriesData: Bool { false }
 }
 
 class CodeSignal<Opened: Behavior>: Signal {

@@ -66,8 +66,11 @@ class Signal {
     /// Whether this is a closure for `run`.
     @usableFromInline var isCode: Bool { false }
 
+    /// False for code that only wakes the actor.
+    var carriesData: Bool { isCode }
+
     /// Called if the actor will not receive this signal. Returns true if that produces a dead letter.
-    func discard() -> Bool { isCode }
+    func discard() -> Bool { carriesData }
 
     /// What to bind around the handler.
     @usableFromInline var baggage: Baggage? { nil }

@@ -325,9 +325,9 @@ import Testing
         let system = ActorSystem("agents")
         let counter = Agent(1, in: system)
         counter.send { $0 = 5 }
-        #expect(try await counter.get() == 5)
         counter.stop()
-        #expect(["noProcess", "stopped(shutdown)"].contains(await askFailure { try await counter.get() }))
+        _ = try await counter.terminated()
+        #expect(await askFailure { try await counter.get() } == "noProcess")
         await system.shutdown()
         #expect(counter.snapshot == 5)
     }
@@ -369,7 +369,7 @@ import Testing
         #expect(action == nil)
     }
 
-    @Test("when an agent is killed, held actions become dead letters and asks fail at once", .proves("mail-4"))
+    @Test("when an agent ends, held actions become dead letters and asks fail at once", .proves("mail-4"))
     func heldAtTheEnd() async throws {
         let system = ActorSystem("agents")
         let gate = DispatchSemaphore(value: 0)
@@ -382,7 +382,7 @@ import Testing
             let actor = await system.snapshot()["/agent"]
             return actor?.state == .handling && actor?.mailboxDepth == 3
         }
-        agent.ref?.kill()
+        ActorHandle(try #require(agent.ref)).stopAtOnce()
         gate.signal()
         _ = try await agent.terminated()  // the reason is unknown if it has already ended
         #expect(await !settled)

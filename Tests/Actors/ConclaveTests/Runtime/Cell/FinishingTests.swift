@@ -195,7 +195,7 @@ import Testing
     func repeated() async throws {
         let actor = try spawn(.permanent)
         actor.send(.note("1"))
-        for _ in 0..<50 { actor.stop() }
+        for _ in 0..<20_000 { actor.stop() }
         world.settle()
         #expect(journal.entries == ["1", "shutdown"])
         #expect(!actor.cell.isKnownToHaveEnded)
