@@ -71,13 +71,8 @@ private struct Mailer: AsyncBehavior {
     let send: @Sendable (Letter) async throws -> Void
 
     func started(_ context: borrowing Context<Message>) {
-        let myself = context.myself
-        node.events.subscribe(myself) { _ in .check }
-        context.run { [node] in
-            for try await _ in node.watch(.oldest) { myself.send(.check) }
-        } then: { _ in
-            .watchEnded
-        }
+        node.events.subscribe(context.myself) { _ in .check }
+        context.subscribe(to: node.watch(.oldest), { _ in .check }, ended: { _ in .watchEnded })
     }
 
     func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {

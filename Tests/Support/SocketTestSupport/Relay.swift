@@ -19,9 +19,7 @@ private struct Relay: ConnectionBehavior {
     mutating func started(_ context: borrowing Context<Message>) throws {
         guard let target else { return }
         let myself = context.myself
-        var options = SpawnOptions()
-        options.stopsAfterMail = true
-        let child = try context.connect(toHost: target, options: options) { Relay(connection: $0, other: myself) }
+        let child = try context.connect(toHost: target) { Relay(connection: $0, other: myself) }
         context.monitor(child) { _ in .stopped }  // unlike a link's exit, this follows the child's last bytes
         other = child
     }

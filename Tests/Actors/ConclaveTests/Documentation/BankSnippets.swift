@@ -180,8 +180,8 @@ enum BankGuides {
         }
         try system.spawn("tolerant-rates", options: byError) { Rates() }
         let (_, exchange) = try system.spawnSupervisor("exchange", strategy: .restForOne) { context in
-            let rates = try context.spawn("rates", options: .permanent) { Rates() }
-            let desk = try context.spawn("desk", options: .permanent) { Desk(rates: rates) }
+            let rates = try context.spawn("rates") { Rates() }
+            let desk = try context.spawn("desk") { Desk(rates: rates) }
             return (rates: rates, desk: desk)
         }
         print(try await exchange.desk.ask { .convert(euros: 5, $0) })  // 540
@@ -253,6 +253,17 @@ enum BankGuides {
         }
     }
 
+    struct Ticker: Behavior {
+        enum Message { case price(Int) }
+        let prices: AsyncStream<Int>
+
+        mutating func started(_ context: borrowing Context<Message>) {
+            context.subscribe(to: prices) { .price($0) }
+        }
+
+        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) { print(message) }
+    }
+
     private nonisolated struct Caller {
         func balance(of account: ActorRef<Account.Message>) throws -> Int {
             try account.askBlocking { .balance($0) }
@@ -268,7 +279,7 @@ enum BankGuides {
         let saved = Journal<[String]>()
         let ledger = try system.spawn { Ledger(load: { ["rent"] }, save: { saved.note($0) }) }
         ledger.send("tea")
-        ledger.stopAfterMail()
+        ledger.stop()
         #expect(await saved.first(1) == [["rent", "tea"]])
         let balances = Journal<Int?>()
         await onOwnThread { balances.note(try? Caller().balance(of: alice)) }

@@ -35,8 +35,8 @@ private enum CommentSnippets {
 
         try system.spawn("bank") {
             Supervisor(strategy: .oneForAll) { context in
-                try context.spawn("cash", options: .permanent) { Account() }
-                try context.spawn("fees", options: .permanent) { Account() }
+                try context.spawn("cash") { Account() }
+                try context.spawn("fees") { Account() }
             }
         }
 

@@ -15,9 +15,14 @@ enum HostingArticle {
         }
     }
 
+    /// Only compiled, because it would take the signals of the tests' process.
+    static func serve(_ system: ActorSystem) async throws {
+        try await system.run(untilSignal: true)
+    }
+
     static func run() async throws {
         let system = ActorSystem("bank")
-        let forActors = SpawnOptions(shutdown: .timeout(.seconds(20)), onStop: .finishHandler)
+        let forActors = SpawnOptions(shutdown: .timeout(.seconds(20)))
         let forPools = PoolOptions(shutdown: .timeout(.seconds(20)))
         try system.spawn(options: forActors) { BankGuides.Totals() }
         _ = try WorkerPool(in: system, options: forPools) { (job: Int) in job }
@@ -60,7 +65,7 @@ enum ObservabilityArticle {
             }
         }
         let (_, account) = try system.spawnSupervisor("branch", intensity: RestartIntensity(0, per: .seconds(5))) {
-            try $0.spawn("bob", options: .permanent) { BankGuides.Account() }
+            try $0.spawn("bob") { BankGuides.Account() }
         }
         account.kill()
         #expect(await logger.alerts.first(1).first?.hasPrefix("/branch gave up over ") == true)

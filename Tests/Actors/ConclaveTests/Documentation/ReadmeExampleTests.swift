@@ -41,7 +41,7 @@ private enum Readme {
     static func supervised(print: (Any) -> Void) async throws {
         let system = ActorSystem("office")
         let (_, tickets) = try system.spawnSupervisor("desk", strategy: .oneForOne) { context in
-            try context.spawn("tickets", options: .permanent) { Tickets() }
+            try context.spawn("tickets") { Tickets() }
         }
         var answers: [String] = []
         for _ in 1...4 {
