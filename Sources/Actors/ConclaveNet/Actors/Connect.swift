@@ -77,7 +77,7 @@ extension Context {
     /// Starts a child that connects to `host`, and connects again at each restart.
     ///
     /// ```swift
-    /// let child = try context.connect(toHost: target, options: options) { Relay(connection: $0, other: myself) }
+    /// let child = try context.connect(toHost: target) { Relay(connection: $0, other: myself) }
     /// ```
     ///
     /// Like `connect` of `ActorSystem`, but this actor supervises the child.
