@@ -62,7 +62,7 @@ import Testing
         #expect(try await lossOfShutdown() == nil)
     }
 
-    @Test("a supervisor restarts a child without options, and the root does not", .proves("restart-1"))
+    @Test("a supervisor restarts a child without options, unless it is an agent", .proves("restart-1"))
     func supervises() async throws {
         let (_, (child, agent)) = try system.spawnSupervisor { context in
             (try context.spawn { Puppet() }, try context.spawnAgent(0))
@@ -71,9 +71,9 @@ import Testing
         for actor in [child, plain] { actor.act { _ in throw Planned() } }
         agent.send { _ in throw Planned() }
         try await child.settle()
-        #expect(try await agent.get() == 0)
+        await #expect(throws: AgentError.self) { try await agent.get() }
         _ = try await plain.terminated()
-        #expect(system.counts.restarts == 2)
+        #expect(system.counts.restarts == 1)
         await system.shutdown()
     }
 

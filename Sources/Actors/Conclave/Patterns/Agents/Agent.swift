@@ -68,7 +68,7 @@ extension Context {
         rules: AgentRules<State> = AgentRules()
     ) throws -> Agent<State> {
         try rules.validator?(state)
-        let recipe = AgentRecipe(state, rules, restart: options.forChild(of: cell).restart, AgentLoop())
+        let recipe = AgentRecipe(state, rules, restart: options.restart, AgentLoop())
         return Agent(try spawn(name, options: options.forAgent, recipe.behavior), recipe, system)
     }
 }
@@ -76,8 +76,8 @@ extension Context {
 extension SpawnOptions {
     @usableFromInline var forAgent: SpawnOptions {
         var options = self
-        // A blocking action cannot be cancelled, so its state and its sends count.
-        options.onStop = .finishHandler
+        // A restart loses the state, so not even a `Supervisor` chooses one by default.
+        options.chosenRestart = restart
         // An agent that has thrown cannot continue, because it waits for a restart.
         if let onFailure { options.onFailure = { onFailure($0) == .stop ? .stop : .restart } }
         return options

@@ -220,7 +220,8 @@ extension ActorCell {
     ///
     /// The actor restarts only while that shortens its mail. Failed starts count as one handler for the time limit.
     private func settleRequest(after reason: ExitReason) {
-        guard let sideTable, let request = sideTable.stop.requests.first else { return }
+        // A closed mailbox has a stop of its own, and may keep mail for the next one.
+        guard !incarnation.pointee.isClosed, let sideTable, let request = sideTable.stop.requests.first else { return }
         var isHopeless = sideTable.stop.isOverdue || onRestart == .discardMailbox
         if case .killed = reason { isHopeless = true }
         if !isHopeless {
