@@ -13,7 +13,7 @@ struct CellHeader: ~Copyable {
     /// Calls the behaviour's specialised code. A metatype, to avoid reference counting. Only `Proxy` changes it.
     @usableFromInline var runtime: any BehaviorRuntime.Type
     /// The `schedulerID` of the workers that may run this actor next. 0 if it has its own thread or a standby, has
-    /// terminated or has called `runAfterReadyActors`.
+    /// terminated or has called `runAfterReadyActors`. Also holds `expeditedBit`.
     @usableFromInline let workersID: Atomic<UInt>
     /// The rest of the actor. Not retained, because it owns this memory.
     @usableFromInline let cellReference: Unmanaged<ActorCell>
@@ -47,6 +47,29 @@ struct CellHeader: ~Copyable {
     /// which has its own pointer. Relaxed: the scheduling right orders all changes.
     @inlinable var incarnation: IncarnationPointer { incarnationAddress.load(ordering: .relaxed) }
 
+    /// Whether a worker of that scheduler may run this actor next. Relaxed: only holders of the scheduling right
+    /// change the ID.
+    @inlinable @inline(__always)
+    func mayRunNext(on schedulerID: UInt) -> Bool {
+        workersID.load(ordering: .relaxed) & ~Self.expeditedBit == schedulerID
+    }
+
+    /// Makes each wake-up take the slow path. The caller has the scheduling right. Relaxed: see `mayRunNext`.
+    func clearWorkersID() { workersID.bitwiseAnd(Self.expeditedBit, ordering: .relaxed) }
+
+    /// See `ActorCell.expedite`. Relaxed, like the changes of this mark: it is a hint, and guards no other data.
+    var isExpedited: Bool { workersID.load(ordering: .relaxed) & Self.expeditedBit != 0 }
+
+    /// Returns false if the actor had the mark already.
+    @discardableResult
+    func markExpedited() -> Bool {
+        if isExpedited { return false }
+        workersID.bitwiseOr(Self.expeditedBit, ordering: .relaxed)
+        return true
+    }
+
+    func clearExpedited() { if isExpedited { workersID.bitwiseAnd(~Self.expeditedBit, ordering: .relaxed) } }
+
     /// The nodes in the mailbox, oldest first. The caller has the scheduling right.
     var nodes: UnfoldFirstSequence<NodePointer> {
         // Acquiring: a node was written before it was linked.
@@ -57,10 +80,12 @@ struct CellHeader: ~Copyable {
     func markTerminated() {
         // Releasing: a thread that sees the flag also sees the exit reason.
         isTerminated.store(true, ordering: .releasing)
-        // Relaxed: only holders of the scheduling right depend on the value.
-        workersID.store(0, ordering: .relaxed)
+        // Relaxed: see `mayRunNext`. A store is cheaper than `clearWorkersID`, and may lose only a hint.
+        workersID.store(isExpedited ? Self.expeditedBit : 0, ordering: .relaxed)
     }
 
+    /// A bit of `workersID`, which is an address. The header has no byte left for it.
+    @inlinable static var expeditedBit: UInt { 1 }
     /// `tail` of a mailbox that is empty and whose actor is not running.
     @inlinable static var idle: UInt { 1 }
     /// `systemLane` of an actor that waits for system mail only. The sender that replaces it must schedule the actor.

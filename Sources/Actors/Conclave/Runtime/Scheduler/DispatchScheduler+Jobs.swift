@@ -15,6 +15,10 @@ extension DispatchScheduler {
             }
         }
         let item = WorkItem(call)
+        if call.caller.header.pointee.isExpedited {
+            express.append(item)
+            return notifyOfWork()
+        }
         guard let worker = ThreadState.current.pointee.worker, worker.pointee.scheduler === self else {
             return schedule(item)
         }

@@ -42,12 +42,15 @@ extension DispatchScheduler {
         var floodBackoff = SpinBackoff()
         // Shared work that has waited for a long batch. It overtakes the run queue, but never twice in a row.
         var urgent: WorkItem?
+        var expressShare = ExpressShare()
+        var searches: UInt32 = 0
         while true {
             batches &+= 1
             // Relaxed: the watchdog only checks whether the count changes.
             worker.pointee.batches.store(batches, ordering: .relaxed)
             let isUrgent = urgent != nil
-            let next = urgent.take() ?? take(worker, batches, &nextSlotRuns, &nextBalance)
+            let first = urgent.take() ?? overtake(on: worker, &expressShare, &searches)
+            let next = first ?? take(worker, batches, &nextSlotRuns, &nextBalance) ?? express.take()
             guard let item = next ?? search(worker, &isSearching, &lastSteal, &floodBackoff) else {
                 isSearching = true
                 if (hasWorked && spin(worker, &spinBackoff)) || park(slot) { continue } else { return }
@@ -55,15 +58,12 @@ extension DispatchScheduler {
             if isSearching {
                 isSearching = false
                 hasWorked = true
-                // Other threads relied on this last searching worker, so wake another if there is more work.
-                if searching.subtract(1, ordering: .sequentiallyConsistent).newValue == 0, isWorkQueued {
-                    notifyOfWork()
-                }
+                endSearch()
             }
             if let header = item.header {
                 if RunnableCell(header).runBatch() {
                     // Admit waiting work now: with long batches, the periodic check comes too late.
-                    if !isUrgent { urgent = takeShared() }
+                    if !isUrgent, !expressShare.isRunning { urgent = takeShared() }
                     worker.flushSpawnStack()
                     admitWaiting(worker)
                     balance(worker, due: &nextBalance)
@@ -81,6 +81,7 @@ extension DispatchScheduler {
             } else {
                 run(item.job, thread)
             }
+            if expressShare.isRunning { expressShare.end(at: MonotonicClock.now) }
             // Relaxed: the thread that sets the flag does not wait for a response.
             let needsCheckIn = worker.pointee.needsCheckIn.load(ordering: .relaxed)
             guard needsCheckIn || (DispatchThreads.areWanted && MonotonicClock.now > sliceEnd) else { continue }
@@ -91,6 +92,13 @@ extension DispatchScheduler {
                 if waitParked(slot) { continue } else { return }
             }
         }
+    }
+
+    /// Other threads relied on the last searching worker, so it wakes another if there is more work.
+    @inline(__always)
+    private func endSearch() {
+        // Sequentially consistent: see `notifyOfWork`.
+        if searching.subtract(1, ordering: .sequentiallyConsistent).newValue == 0, isWorkQueued { notifyOfWork() }
     }
 
     /// Puts a busy slot behind the code that waits for a thread. It stays `running`, and keeps its queues.

@@ -36,6 +36,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     let traps: TrapWatch
     let loans = LoanWatch()
     let spinSlot = SpinSlot()
+    let express = ExpressQueue()
 
     private let sharedLock = SpinLock()
     @exclusivity(unchecked) private var shared = Ring<WorkItem>()
@@ -129,11 +130,24 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         notifyOfWork()
     }
 
+    /// Appends to the shared queue, or to the express queue if the item belongs there. Wakes no worker.
     func inject(_ item: WorkItem) {
+        if item.isExpedited { return express.append(item) }
         sharedLock.lock()
         shared.append(item)
         sharedCount.store(shared.count, ordering: .relaxed)
         sharedLock.unlock()
+    }
+
+    /// Moves expedited actors from the shared queue to the express queue, and keeps the order of the other items.
+    func requeueShared() {
+        sharedLock.lock()
+        defer { sharedLock.unlock() }
+        for _ in 0..<shared.count {
+            guard let item = shared.popFirst() else { break }
+            if item.isExpedited { express.append(item) } else { shared.append(item) }
+        }
+        sharedCount.store(shared.count, ordering: .relaxed)
     }
 
     /// Moves the items of a worker that cannot run them to the shared queue, because busy workers do not steal.
@@ -154,10 +168,11 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     /// Relaxed: a hint.
     var sharedLength: Int { sharedCount.load(ordering: .relaxed) }
 
-    var hasSharedWork: Bool { sharedLength > 0 }
+    /// Whether work waits that any worker may take.
+    var hasSharedWork: Bool { sharedLength > 0 || !express.isEmpty }
 
     func takeShared() -> WorkItem? {
-        guard hasSharedWork else { return nil }
+        guard sharedLength > 0 else { return nil }
         sharedLock.lock()
         defer { sharedLock.unlock() }
         guard let first = shared.popFirst() else { return nil }
@@ -167,7 +182,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     /// Moves the oldest shared items to the calling worker's run queue, and returns their number. Wakes no worker.
     func moveShared(to worker: WorkerPointer, limit: Int) -> Int {
-        guard hasSharedWork else { return 0 }
+        guard sharedLength > 0 else { return 0 }
         sharedLock.lock()
         defer { sharedLock.unlock() }
         var count = 0

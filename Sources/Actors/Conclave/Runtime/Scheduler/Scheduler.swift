@@ -11,6 +11,8 @@ package protocol Scheduler: TaskExecutor {
     func schedule(_ call: SwiftActorJob)
     /// Runs code that has no actor's scheduling right, soon. If it may block, it must not delay actors.
     func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void)
+    /// Called when an actor that may be queued already has been expedited: see `ActorCell.expedite`.
+    func findExpedited()
     /// The addresses of the incarnations that run on workers, for comparison only.
     func runningCells() -> [UInt]
     /// Checks at `deadline` for code that has overrun its `CodeDeadline`.
@@ -29,6 +31,9 @@ package protocol Scheduler: TaskExecutor {
 extension Scheduler {
     /// Does nothing: if time does not pass while code runs, no code is overdue.
     package func expectEnd(by deadline: UInt64) {}
+
+    /// Does nothing: if time does not pass while code runs, waiting in a queue takes no time.
+    package func findExpedited() {}
 
     package func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void) { scheduleAsTask(code) }
 

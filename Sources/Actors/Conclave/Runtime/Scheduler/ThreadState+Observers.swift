@@ -28,7 +28,7 @@ extension ThreadState {
             let start = state.pointee.loanStart.load(ordering: .relaxed)
             guard start != 0 else { return }
             state.observe { actor in
-                guard let actor, actor.header.pointee.workersID.load(ordering: .relaxed) == schedulerID else { return }
+                guard let actor, actor.header.pointee.mayRunNext(on: schedulerID) else { return }
                 found.append(Loan(actor: actor, thread: UInt(bitPattern: state), start: start))
             }
         }

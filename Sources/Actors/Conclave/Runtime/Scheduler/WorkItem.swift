@@ -13,6 +13,9 @@ struct WorkItem {
 
     var header: CellPointer? { bits & Self.kindBits == 0 ? CellPointer(bitPattern: bits) : nil }
 
+    /// Whether the item belongs in the express queue. The caller owns the item, which keeps its actor alive.
+    var isExpedited: Bool { header?.pointee.isExpedited == true }
+
     /// The slot, if this is a ticket. Call it once.
     func takeSlot() -> StandbySlot? {
         guard bits & Self.ticketBit != 0, let slot = UnsafeRawPointer(bitPattern: bits & ~Self.ticketBit) else {

@@ -148,9 +148,9 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
             && pointee.wakingBatch.load(ordering: .relaxed) == pointee.batches.load(ordering: .relaxed)
     }
 
-    /// Appends to the run queue, overflowing into the shared queue. Called by the worker's own thread.
+    /// Appends to the run queue, or else passes the item to `inject`. Called by the worker's own thread.
     func push(_ item: WorkItem) {
-        if !pointee.runQueue.push(item) { pointee.withScheduler { $0.inject(item) } }
+        if item.isExpedited || !pointee.runQueue.push(item) { pointee.withScheduler { $0.inject(item) } }
     }
 
     /// Empties the next-slot. Called by the worker's own thread between two batches.
