@@ -101,7 +101,7 @@ extension ActorCell {
             return canBorrowTaskThread(thread) && HandlerTask.inherited == nil
         }
         return thread.pointee.loans.left > 0
-            && worker.pointee.schedulerID == header.pointee.workersID.load(ordering: .relaxed)
+            && header.pointee.mayRunNext(on: worker.pointee.schedulerID)
             && worker.pointee.nextSlot.load(ordering: .relaxed) == 0 && HandlerTask.inherited == nil
     }
 
