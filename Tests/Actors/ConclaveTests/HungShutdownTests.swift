@@ -79,16 +79,16 @@ import Testing
         let ended = Journal<String>()
         world.system.onEvent { if case .actorStopped(let path, let reason) = $0 { ended.note("\(path) \(reason)") } }
         for name in ["a", "b", "c"] { try world.system.spawn(name) { Puppet() } }
-        let shutdown = Task { await world.system.shutdown(within: .seconds(1)) }
+        let shutdown = Task { await world.system.shutdown(within: .zero) }
         _ = await world.scheduler.becameReady.first(1)
-        // Each actor takes longer to end than a check does to come.
-        world.time.advance(by: .seconds(1))
+        // All three end within the half second for which the order is kept.
+        world.time.advance(by: .zero)
         while ended.count < 3 {
             let before = ended.count
             while ended.count == before || world.system.root?.children.all.count != 2 - before {
                 world.scheduler.stepNewest()
             }
-            world.time.advance(by: .milliseconds(500))
+            world.time.advance(by: .milliseconds(200))
         }
         world.settle()
         await shutdown.value

@@ -280,7 +280,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     // MARK: Shutdown
 
-    /// How long a shutdown waits beyond its time limit if code hangs.
+    /// How long a shutdown waits beyond its time limit.
     static var shutdownPatience: Duration { .seconds(1) }
 
     /// Sets `shutdownDeadline` to `time` from now, unless it is earlier.
@@ -289,11 +289,11 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         lock.withLock { shutdownDeadline = min(shutdownDeadline, deadline) }
     }
 
-    /// Whether a shutdown must stop waiting, because killed actors may never get a thread. Read under the lock.
+    /// Whether a shutdown must stop waiting. Read under the lock.
     ///
-    /// If no code hangs, the runtime's own work is finite, and the shutdown waits for all of it.
+    /// Killed actors may never get a thread, or may have millions of messages to discard.
     var isShutdownHopeless: Bool {
-        MonotonicClock.now >= shutdownDeadline.addingWithoutOverflow(Self.shutdownPatience.nanoseconds) && hasHungCode
+        MonotonicClock.now >= shutdownDeadline.addingWithoutOverflow(Self.shutdownPatience.nanoseconds)
     }
 
     /// Whether a handler or task keeps a thread of this system, or no thread is left for one. Read under the lock.
