@@ -340,7 +340,7 @@ import Testing
             actor.act { _ in hang.hangIfReady() }
             _ = await hang.begun.first(1)
         }
-        await system.shutdown(within: shutdown == .infinite ? .milliseconds(20) : nil)
+        await system.shutdown(within: shutdown == .infinite ? .zero : nil)
         // The other actors have stopped as usual, unless the system's time limit was over.
         #expect(stopped.entries.last == (shutdown == .infinite ? nil : "first"))
         #expect(system.root == nil)
