@@ -127,7 +127,7 @@ extension ActorCell {
             sideTable?.stop.skipsResults = false
         }
         let isLast = refuseLaterSenders(isOrdered: true)
-        guard isAtRest, isMailboxEmpty else {
+        guard isAtRest, isMailboxEmpty, !keepsKeys else {
             cancelEndlessWork()
             deliver(EndOfMail(of: self, isOrdered: true, isLast: isLast), isLast: isLast)
             return false
@@ -141,7 +141,7 @@ extension ActorCell {
 
     /// Called in the mailbox loop.
     func reach(_ end: EndOfMail) {
-        if end.isOver { return }
+        if end.isOver || keepsKeys && letsKeysCatchUp(before: end) { return }
         // The parent's order follows further back, and no restart would receive the messages in between.
         let isSuperseded = !end.isOrdered && !end.isLast && life.isFinal
         settle(end)

@@ -25,6 +25,7 @@ extension ActorCell {
             refuse(message, .ended(reason))
             throw SendError.ended(reason)
         }
+        recordDirectSend(of: message)
         return !Task.isCancelled && (sendAheadIfStarting(message) || lane.addIfRoom(message, for: self))
     }
 
@@ -48,6 +49,7 @@ extension ActorCell {
             waiter.message = nil
             return waiter.resume()
         }
+        if let message = waiter.message { recordDirectSend(of: message) }
         waiter.isSenderRunning = waiter.continuation == nil && ThreadState.current.sendingIncarnation != nil
         switch bounded.addOrWait(waiter, for: self) {
         case .waits: publishOverflow()

@@ -11,6 +11,8 @@ struct NodeHeader: ~Copyable {
     @usableFromInline var kind: NodeKind
     /// An `Envelope` lies in front of this node.
     @usableFromInline var hasEnvelope = false
+    /// The message is the request of an ask by key. Stale unless the node is in a keyed actor's mailbox.
+    @usableFromInline var isKeyedAsk = false
     @usableFromInline var sizeClass: UInt32
 
     @inlinable static var payloadOffset: Int { 16 }
