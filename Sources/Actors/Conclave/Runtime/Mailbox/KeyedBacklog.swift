@@ -1,3 +1,5 @@
+internal import Synchronization
+
 /// The messages that the actors of one key have left. It passes from each actor to its successor.
 ///
 /// A key that keeps failing has a successor for each few messages. So no step here depends on how many wait.
@@ -10,6 +12,8 @@ final class KeyedBacklog: @unchecked Sendable {
     /// The asks of running and of stopping keys that these messages belong to. See `KeyedSchedule.recordDemand`.
     private var awaited = Ring<KeyedAsk>()
     private var urgent = Ring<KeyedAsk>()
+    /// Nil unless the key's last start has failed. `since` is the time of the first failure in a row, in nanoseconds.
+    var failedStarts: (since: UInt64, delays: BackoffHistory)?
 
     /// Messages are left only if the parent's code was abandoned. Releasing a long line at once would recurse.
     deinit { while queue?.takeOldestOfBacklog() != nil {} }
@@ -20,6 +24,17 @@ final class KeyedBacklog: @unchecked Sendable {
     var count: Int { queue.map { $0.count + $0.waiters.count } ?? 0 }
 
     var oldest: NodePointer? { queue?.first ?? queue?.waiters.first?.message }
+
+    var hasOnlyAsks: Bool {
+        // Relaxed: no other thread has these nodes.
+        var node = queue?.first
+        while let message = node {
+            guard message.pointee.isKeyedAsk else { return false }
+            node = NodePointer(bitPattern: message.pointee.next.load(ordering: .relaxed))
+        }
+        guard let last = queue?.waiters.last else { return true }
+        return sequence(first: last, next: \.previous).allSatisfy { $0.message?.pointee.isKeyedAsk == true }
+    }
 
     /// Takes the result of `BoundedLane.takeBacklog`.
     func keep(_ left: BoundedQueue, added: [NodePointer], of ended: ActorCell) {

@@ -86,23 +86,6 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("each failed start costs one message")
-    func failedLoads() async throws {
-        let starts = Counter()
-        let actors = try world.system.spawn { [journal] in
-            KeyedActors(idleTime: .seconds(10)) { (_: Int) in
-                starts.up()
-                if starts.value <= 2 { throw Planned() }
-                return Puppet(journal)
-            }
-        }
-        for number in 0..<5 { actors.send(.note("\(number)"), to: 0) }
-        world.settle()
-        #expect(journal.entries == ["2", "3", "4"])
-        #expect(world.system.deadLetterCount == 2)
-        await world.shutdown()
-    }
-
     /// Sleeps for as many seconds as its message says, and for two when it stops.
     private struct Sleeper: AsyncBehavior {
         let journal: Journal<String>
@@ -121,9 +104,7 @@ import Testing
     @Test("a stop after mail delivers the messages for a key that is stopping")
     func mailForStoppingKey() async throws {
         let actors = try world.system.spawn(options: .transient) { [journal] in
-            var options = SpawnOptions.transient
-            options.stopsAfterMail = true
-            return KeyedActors(idleTime: .seconds(10), options: options) { (_: Int) in Sleeper(journal: journal) }
+            KeyedActors(idleTime: .seconds(10)) { (_: Int) in Sleeper(journal: journal) }
         }
         actors.send(0, to: 0)
         world.settle()
@@ -181,14 +162,14 @@ import Testing
         }
     }
 
-    @Test("an asynchronous start that throws is retried with the key's mail", .proves("key-1", "restart-7"))
+    @Test("an asynchronous start that throws is retried with the key's mail", .proves("key-11"))
     func awaitedLoads() async throws {
         let starts = Counter()
         let actors = try world.system.spawn { [journal] in
             KeyedActors(idleTime: .seconds(10)) { (_: Int) in Loader(starts: starts, journal: journal) }
         }
         actors.send(7, to: 0)
-        world.settle()
+        for _ in 0..<5 { world.advance(by: .seconds(1)) }
         #expect(journal.entries == ["7"] && starts.value == 5)
         await world.shutdown()
     }

@@ -1,29 +1,27 @@
-import Conclave
 import ConclaveTestSupport
+import Synchronization
 import Testing
+
+@testable import Conclave
 
 /// Keyed actors that end by themselves while their parent lets them finish their mail.
 @Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct KeyedLastMailTests {
     private let world = SteppedWorld()
     private let journal = Journal<String>()
 
-    private static var afterMail: SpawnOptions {
-        var options = SpawnOptions.transient
-        options.stopsAfterMail = true
-        return options
-    }
-
-    @Test("shutdownAfterMail delivers the mail behind a key's own end", .proves("key-2"), arguments: [false, true])
+    @Test("a shutdown delivers the mail behind a key's own end", .proves("key-2"), arguments: [false, true])
     func ownEnd(fails: Bool) async throws {
         let system = ActorSystem("keyed", failureOutput: .none)
         let gate = AsyncGate()
-        let actors = try system.spawn { [journal] in
+        // The keys get no time to catch up, so they find their parent ending.
+        let actors = try system.spawn(options: SpawnOptions(onStop: .cancelHandler)) { [journal] in
             KeyedActors(idleTime: .seconds(600)) { (key: Int) in Closer(key, fails, gate, journal) }
         }
 
         for number in 0..<9 { actors.send(number, to: 0) }
         actors.send(1, to: 1)
-        await system.shutdownAfterMail()
+        _ = try await actors.keys(timeout: .seconds(45))
+        await system.shutdown()
         #expect(journal.entries == (0..<9).map { "\($0)" })
         #expect(system.deadLetterCount == 0)
         await world.shutdown()
@@ -53,7 +51,7 @@ import Testing
 
     private func occupants(limit: Int) throws -> ActorRef<KeyedMessage<Int, AsyncPuppet.Message>> {
         try world.system.spawn { [journal] in
-            KeyedActors(idleTime: .seconds(600), limit: limit, options: Self.afterMail) { (_: Int) in
+            KeyedActors(idleTime: .seconds(600), limit: limit) { (_: Int) in
                 Occupant(journal: journal)
             }
         }
@@ -88,6 +86,7 @@ import Testing
         world.settle()
         actors.stopAfterMail()
         world.settle()
+        world.advance(by: .milliseconds(100))
         #expect(results.entries == ["answered: 1"])
         await world.shutdown()
     }
@@ -120,7 +119,7 @@ import Testing
         KeyedMessage<Int, Puppet.Message>
     > {
         try world.system.spawn { [journal] in
-            KeyedActors(idleTime: .seconds(10), options: Self.afterMail) { (_: Int) in
+            KeyedActors(idleTime: .seconds(10)) { (_: Int) in
                 Puppet(journal, starting: starting)
             }
         }
@@ -144,28 +143,57 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a message that an actor sends itself after the order starts no new actor")
+    @Test("a message that an actor sends itself in its last stop starts no new actor")
     func laterMail() async throws {
-        let actors = try puppets { [journal] _ in journal.note("start") }
-        actors.send(.act { $0.myself.send(.note("later")) }, to: 0)
+        let actors = try world.system.spawn { [journal] in
+            KeyedActors(idleTime: .seconds(10)) { (_: Int) in
+                Puppet(journal, starting: { _ in journal.note("start") }, stopping: { $1.myself.send(.note("later")) })
+            }
+        }
+        actors.send(.act { _ in }, to: 0)
         actors.stopAfterMail()
         world.settle()
         #expect(journal.entries == ["start"])
         await world.shutdown()
     }
 
-    @Test("while the parent stops, each failed start still costs one message")
-    func failedStarts() async throws {
+    @Test("a key that first fails to start in a stop is tried once more", .proves("key-11"), arguments: [1, 2])
+    func failedStarts(failures: Int) async throws {
         let starts = Counter()
         let actors = try puppets { _ in
             starts.up()
-            if starts.value <= 2 { throw Planned() }
+            if starts.value <= failures { throw Planned() }
         }
-        for number in 0..<4 { actors.send(.note("\(number)"), to: 0) }
-        actors.stopAfterMail()
+        for number in 0..<3 { actors.send(.note("\(number)"), to: 0) }
+        actors.stop()
         world.settle()
-        #expect(journal.entries == ["2", "3"])
-        #expect(world.system.deadLetterCount == 2)
+        #expect(starts.value == 2 && journal.entries == (failures == 1 ? ["0", "1", "2"] : []))
+        #expect(world.system.deadLetterCount == (failures == 1 ? 0 : 3))
+        await world.shutdown()
+    }
+
+    @Test("run throws if a key cannot start for its mail", .proves("key-11"))
+    func lostAtShutdown() async throws {
+        let system = ActorSystem("keyed", failureOutput: .none)
+        let actors = try system.spawn { KeyedActors(idleTime: .seconds(600)) { (_: Int) -> Puppet in throw Planned() } }
+        for _ in 0..<3 { actors.send(.note("lost"), to: 0) }
+        let run = Task { try await system.run() }
+        run.cancel()
+        let loss = await #expect(throws: IncompleteShutdown.self) { try await run.value }
+        #expect(loss?.droppedMessages == 3)
+        await world.shutdown()
+    }
+
+    @Test("no successor starts in the time that a shutdown keeps for the hooks", .proves("key-2"))
+    func whileHurrying() async throws {
+        let actors = try puppets { [journal] _ in journal.note("start") }
+        actors.send(.act { $0.stop() }, to: 0)
+        actors.send(.note("lost"), to: 0)
+        world.system.endReport.isHurrying.store(true, ordering: .relaxed)
+        world.settle()
+        actors.stop()
+        world.settle()
+        #expect(journal.entries == ["start"] && world.system.deadLetterCount == 1)
         await world.shutdown()
     }
 
@@ -181,7 +209,7 @@ import Testing
     @Test("an actor that misses its shutdown timeout gets no successor", .proves("key-2"))
     func timedOut() async throws {
         let actors = try world.system.spawn { [journal] in
-            KeyedActors(idleTime: .seconds(600), options: Self.afterMail) { (_: Int) in Sleeper(journal: journal) }
+            KeyedActors(idleTime: .seconds(600)) { (_: Int) in Sleeper(journal: journal) }
         }
         for number in 0..<3 { actors.send(number, to: 0) }
         actors.stopAfterMail()

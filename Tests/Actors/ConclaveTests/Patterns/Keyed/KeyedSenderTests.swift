@@ -39,14 +39,20 @@ import Testing
         world.settle()
     }
 
-    @Test("senders that wait for a key throw when its parent ends", .proves("mail-14"), arguments: [false, true])
+    @Test(
+        "senders that wait for a key finish at its parent's stop, and throw at a kill",
+        .proves("mail-14"),
+        arguments: [false, true]
+    )
     func parentEnds(isKilled: Bool) async throws {
         let keyed = try spawn()
         for number in 0..<5 { try start { try await keyed.sendWhenRoom(.to(0, failing(number))) } }
         if isKilled { keyed.kill() } else { keyed.stop() }
         world.settle()
-        world.advance(by: .seconds(1))
-        #expect(results.entries == ["returned", "returned", "SendError", "SendError", "SendError"])
+        for _ in 0..<5 { world.advance(by: .seconds(1)) }
+        let waiting = Array(repeating: isKilled ? "SendError" : "returned", count: 3)
+        #expect(results.entries == ["returned", "returned"] + waiting)
+        #expect(handled.entries == (isKilled ? [0] : Array(0..<5)))
         await world.shutdown()
     }
 

@@ -98,17 +98,18 @@ import Testing
         #expect(journal.entries.count { $0 == "mail" } == 3)
     }
 
-    @Test("a stop or a kill of the parent counts the mail of waiting keys", arguments: [false, true])
+    @Test("a stop of the parent delivers the mail of waiting keys, and a kill counts it", arguments: [false, true])
     func unstartedAtStop(kills: Bool) async throws {
         let lines = Journal<String>()
-        world.system.onLog { lines.note($0.text) }
+        world.system.onLog { if $0.text.contains("dropped") { lines.note($0.text) } }
         let actors = try puppets(limit: 1)
         actors.send(.act { $0.after(.seconds(99), send: .note("timer")) }, to: 0)
         use(1, 2, 2, of: actors)
         if kills { actors.kill() } else { actors.stop() }
         world.settle()
-        #expect(lines.entries == ["3 messages were dropped when actors ended, the first for /keyed/1"])
-        #expect(!journal.entries.contains("+1"))
+        world.advance(by: .milliseconds(100))
+        #expect(lines.entries == (kills ? ["3 messages were dropped when actors ended, the first for /keyed/1"] : []))
+        #expect(journal.entries == (kills ? ["+0"] : ["+0", "-0", "+1", "-1", "+2", "-2"]))
         await world.shutdown()
     }
 
