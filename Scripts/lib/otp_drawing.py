@@ -28,7 +28,17 @@ class Drawing:
         events += [self.event(workers, dynamic) for _ in range(self.random.randint(2, 8))]
         events.append((self.random.choice(["stop", "stop", "kill"]), "s0"))
         drawn = Scenario(self.nodes, events)
-        return Scenario(self.nodes, [event if is_comparable(drawn, event) else ("fail", event[1]) for event in events])
+        events = [event if is_comparable(drawn, event) else ("fail", event[1]) for event in events]
+        return Scenario(self.nodes, [self.with_mail(drawn, event) for event in events])
+
+    def with_mail(self, scenario: Scenario, event: Event) -> Event:
+        if event[0] not in ("stop", "remove") or self.random.random() < 0.2:
+            return event
+        for name in sorted(scenario.subtree(event[1])):
+            for _ in range(self.random.randint(0, 3)):
+                if is_comparable(scenario, (*event, name)):
+                    event = (*event, name)
+        return event
 
     def sometimes(self, chance: float, **choices: list[str]) -> Settings:
         is_chosen = self.random.random() < chance
@@ -61,7 +71,10 @@ class Drawing:
         """What all children of a dynamic supervisor share."""
         options = self.child_options(parent) | self.sometimes(self.slow_chance, shutdown=["2", "4", "infinity"])
         options |= self.sometimes(0.1, shutdown=["kill"]) | self.sometimes(self.slow_chance / 2, starting=["1", "3"])
-        return options | self.sometimes(0.5 * ("starting" in options), traps=["yes"])
+        options |= self.sometimes(0.5 * ("starting" in options), traps=["yes"])
+        # TIMEOUT_LIMITS_EACH_HANDLER: a start that exceeds it ends with another reason.
+        is_cut = "traps" in options and int(options["starting"]) >= time_limit(options)
+        return options | {"shutdown": "4"} if is_cut else options
 
     def add_worker(self, parent: Node, options: Settings) -> None:
         settings = options | self.sometimes((0.3 + self.slow_chance / 2) * ("starting" not in options), traps=["yes"])
@@ -73,6 +86,8 @@ class Drawing:
         if "traps" in settings:  # STOPPING_ALWAYS_RUNS
             settings |= self.sometimes(0.3, stops=["x", ".x", "xx"])
             settings |= self.sometimes(1.5 * self.slow_chance, stopping=["1", "3", "7"])
+            if "starting" in settings and not stops_in_time(settings, int(settings["starting"])):
+                settings.pop("stopping", None)  # TIMEOUT_LIMITS_EACH_HANDLER
         self.nodes.append(Node("worker", f"w{len(self.nodes)}", parent.name, settings))
 
     def connect(self, workers: list[Node]) -> None:
@@ -101,6 +116,30 @@ class Drawing:
         return (verb if verb in ("return", "interrupt") else "fail", self.random.choice(workers).name)
 
 
+def time_limit(settings: Settings) -> float:
+    """In seconds. With `kill`, it applies to an end that the supervisor has not ordered."""
+    return float(settings.get("shutdown", "5").replace("kill", "5"))
+
+
+def stops_in_time(settings: Settings, busy_seconds: int = 0) -> bool:
+    return busy_seconds + int(settings.get("stopping", 0)) < time_limit(settings)
+
+
+def is_mail_comparable(scenario: Scenario, event: Event) -> bool:
+    # GROUP_RESTART_KEEPS_MAIL: during the stop, a link could restart a group whose mail waits.
+    if event[2:] and scenario.subtree(event[1]) & scenario.linked():
+        return False
+    for name in event[2:]:
+        worker = scenario.node(name)
+        # STOPPING_ALWAYS_RUNS: without `trap_exit`, only `gen_server:stop` waits behind the mail.
+        finishes = "traps" in worker.settings or (event[:2] == ("stop", name) and "starting" not in worker.settings)
+        if worker.kind != "worker" or not finishes or worker.settings.get("shutdown") == "kill":
+            return False
+        if not stops_in_time(worker.settings, event[2:].count(name)):  # TIMEOUT_LIMITS_EACH_HANDLER
+            return False
+    return True
+
+
 def is_comparable(scenario: Scenario, event: Event) -> bool:
     """False if the event would show an intended difference that the interpreters cannot translate."""
     node = scenario.node(event[1])
@@ -108,10 +147,11 @@ def is_comparable(scenario: Scenario, event: Event) -> bool:
     is_plain = not is_linked and not {"stops", "stopping"} & node.settings.keys()
     if event[0] == "interrupt":  # STOP_LETS_HANDLER_FINISH: links and monitors get another reason.
         return is_plain and all(node.name != other for _, other in scenario.pairs("monitor"))
-    if event[0] == "retire":  # STOP_OVERTAKES_MAIL: the parent may act on the child's end before the request.
+    if event[0] == "retire":  # CHILD_END_OVERTAKES_MAIL: the parent may act on the child's end before the request.
         stays_ended = node.settings.get("restart") == "transient" and "significant" not in node.settings
         return is_plain and stays_ended and scenario.node(node.parent).kind == "supervisor"
+    if event[0] in ("stop", "remove") and not is_mail_comparable(scenario, event):
+        return False
     if event[0] == "stop" and is_linked:  # TIMEOUT_LIMITS_EVERY_END: links get a kill, and the supervisor a stop.
-        shutdown = node.settings.get("shutdown", "5").replace("kill", "5")
-        return shutdown == "infinity" or int(node.settings.get("stopping", 0)) < int(shutdown)
+        return stops_in_time(node.settings)
     return True

@@ -39,16 +39,21 @@ def has_finished(found: Mismatch) -> bool:
     child = found.subject
     if found.kind != "reference":
         return False
-    if found.event[1:] == (child.name,) or "i" in child.settings.get("starts", ""):
+    if target(found.event) == child.name or "i" in child.settings.get("starts", ""):
         return True
     order = found.own["order", child.parent]
     earlier = [found.scenario.node(entry.split()[0]) for entry in order[:order.index(f"{child.name} end")]]
     return not any(restarts_by_itself(found, sibling) for sibling in earlier)
 
 
+def target(event: Event) -> str | None:
+    """The node that the event starts or ends."""
+    return event[1] if event and event[0] not in ("link", "unlink", "monitor") else None
+
+
 def restarts_by_itself(found: Mismatch, child: Node) -> bool:
     restart = child.settings.get("restart", "permanent")
-    if restart == "temporary" or found.event == ("remove", child.name):
+    if restart == "temporary" or found.event[:2] == ("remove", child.name):
         return False
     return restart == "permanent" or bool(set(found.own["reasons", child.name]) - {"normal", "shutdown"})
 

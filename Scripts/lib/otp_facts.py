@@ -8,7 +8,7 @@ from otp_scenarios import Scenario
 STATE = ("alive", "starts")
 ORDERS = ("order", "tree order")
 # The most important first.
-KINDS = (*STATE, "reference", "reasons", "times", "exit", "down", *ORDERS)
+KINDS = (*STATE, "reference", "mail", "reasons", "times", "exit", "down", *ORDERS)
 
 # A kind of fact, and the node that it is about.
 Key = tuple[str, str]
@@ -32,6 +32,7 @@ def read_step(scenario: Scenario, text: str) -> Step:
     entries: dict[str, list[tuple[str, ...]]] = {name: [] for name in parents}
     times: dict[str, list[int]] = {name: [] for name in parents}
     orders: dict[str, list[str]] = {name: [] for name in parents}
+    mail: dict[str, list[int]] = {name: [] for name in parents}
     tree_order: list[str] = []
     signals: dict[Key, list[tuple[str, ...]]] = {}
     missed, second = set(), 0
@@ -40,6 +41,9 @@ def read_step(scenario: Scenario, text: str) -> Step:
             second = int(entry[1:])
             continue
         name, *words = entry.split()
+        if words == ["handled"]:
+            mail[name].append(second)
+            continue
         entries[name].append(tuple(words))
         if words[0] == "missed":
             missed.add(words[1])
@@ -59,6 +63,7 @@ def read_step(scenario: Scenario, text: str) -> Step:
         # Only Conclave logs this: a running child has got a new reference, although its supervisor kept running.
         is_renewed = ("renewed",) in own and own[0][0] == "end"
         facts["reference"][name] = is_renewed and ("start",) not in entries.get(parents[name], [])
+        facts["mail"][name] = tuple(mail[name])
         facts["reasons"][name] = reasons
         facts["times"][name] = tuple(times[name])
         facts["exit"][name] = tuple(sorted(signals["exit", name])) if ("exit", name) in signals else ()

@@ -10,9 +10,11 @@ class Mistranslation:
     title: str
     key: str
     values: dict[str, str]
+    # The key that gets the new value, if that is not `key`.
+    changes: str = ""
 
     def __call__(self, scenario: Scenario) -> Scenario:
-        nodes = [replace(node, settings=node.settings | {self.key: self.values[node.settings[self.key]]})
+        nodes = [replace(node, settings=node.settings | {self.changes or self.key: self.values[node.settings[self.key]]})
                  if node.settings.get(self.key) in self.values else node for node in scenario.nodes]
         return Scenario(nodes, scenario.events)
 
@@ -22,4 +24,5 @@ PLANTED = (
     Mistranslation("a temporary child is transient", "restart", {"temporary": "transient"}),
     Mistranslation("the intensity allows one more restart", "intensity", {str(n): str(n + 1) for n in range(21)}),
     Mistranslation("a shutdown timeout is ignored", "shutdown", {"2": "infinity", "4": "infinity"}),
+    Mistranslation("a stop drops the waiting mail", "traps", {"yes": "cancel"}, changes="on_stop"),
 )

@@ -8,6 +8,7 @@ A scenario declares a tree, parents first. The parent of the top supervisor is "
     restart=transient  significant=yes                 for a child; by default it is permanent
     shutdown=kill|infinity|SECONDS                     for a worker
     traps=yes  link=NAME  monitor=NAME                 what a worker does in each start
+    on_stop=cancel                                     for a worker in Conclave: `OnStop.cancelHandler`
     starts=.xi  stops=.x                               its successive starts and stops succeed, fail, or are ignored
     starting=SECONDS  stopping=SECONDS                 how long each start and stop takes
 
@@ -19,6 +20,7 @@ Events follow. Each begins when all is quiet.
     add|remove NAME                  the parent starts a dynamic child, or stops and forgets a child
     retire NAME                      a handler asks its static supervisor to remove it, and ends its actor normally
     link|unlink|monitor NAME OTHER
+    stop|remove NAME WORKER ...      each WORKER first gets a message that takes a second, and may be named repeatedly
 
 After `run SEED COUNT`, an interpreter prints COUNT logs, one for each interleaving. A log is a line with one step for
 the start and one for each event, separated by "|". A step lists what happened: `w1 end failed,@2,w1 start`. Entries

@@ -8,7 +8,7 @@ from otp_scenarios import Node, Scenario
 
 # A setting stays as long as one of these needs it. Otherwise the scenario would be invalid, or would show an intended
 # difference that the drawing avoids.
-NEEDED_BY = {"restart": {"significant"}, "traps": {"stops", "stopping", "starting"}}
+NEEDED_BY = {"restart": {"significant"}, "traps": {"stops", "stopping", "starting"}, "shutdown": {"starting"}}
 # The children of a dynamic supervisor share these.
 SHARED = {"restart", "significant", "shutdown", "starting"}
 
@@ -35,6 +35,10 @@ def simplifications(scenario: Scenario) -> Iterator[Scenario]:
     nodes, events = scenario.nodes, scenario.events
     for index in reversed(range(len(events))):
         yield Scenario(nodes, events[:index] + events[index + 1:])
+        if events[index][0] in ("stop", "remove"):
+            for word in range(2, len(events[index])):
+                fewer = events[index][:word] + events[index][word + 1:]
+                yield Scenario(nodes, [*events[:index], fewer, *events[index + 1:]])
     for node in nodes[1:]:
         yield without_nodes(scenario, scenario.subtree(node.name))
     for node in nodes:

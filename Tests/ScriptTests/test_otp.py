@@ -59,6 +59,7 @@ class ComparisonTests(unittest.TestCase):
             ("alive", "w1 end failed,w2 end shutdown,w1 start"),
             ("starts", "w1 end failed,w1 start"),
             ("reference", RESTART + ",w2 renewed"),
+            ("mail", "w2 handled," + RESTART),
             ("reasons", RESTART.replace("shutdown", "killed")),
             ("times", RESTART.replace("w1 start", "@2,w1 start")),
             ("exit", RESTART + ",w1 exit w2 shutdown"),
@@ -114,6 +115,12 @@ class ScenarioTests(unittest.TestCase):
             scenario = draw(seed)
             self.assertEqual(parse(str(scenario)), draw(seed))
             self.assertTrue(all(is_comparable(scenario, event) for event in scenario.events))
+
+    def test_mail_waits_at_a_stop_only_where_both_sides_finish_it(self):
+        tree = parse("supervisor s0 -\nworker w1 s0 traps=yes shutdown=2\nworker w2 s0")
+        for event, expected in ("s0 w1", True), ("s0 w1 w1", False), ("s0 w2", False), ("w2 w2", True):
+            self.assertEqual(is_comparable(tree, ("stop", *event.split())), expected, event)
+        self.assertTrue(any(event[0] == "stop" and event[2:] for seed in range(20) for event in draw(seed).events))
 
     def test_each_planted_translation_changes_scenarios(self):
         for planted in PLANTED:

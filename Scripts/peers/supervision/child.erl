@@ -105,6 +105,11 @@ connect(Verb, Other, #{name := Name}) ->
             try link(Pid) of true -> ok catch error:noproc -> noproc end
     end.
 
+handle_cast(work, Node = #{name := Name}) ->
+    clock:sleep(1),
+    jitter(),
+    recorder:log([Name, "handled"]),
+    {noreply, Node};
 handle_cast(["fail", _], Node) -> {stop, broken, Node};
 handle_cast(["return", _], Node) -> {stop, normal, Node};
 handle_cast(["retire", Name], Node) -> driver:perform(["remove", Name]), {stop, normal, Node};

@@ -50,7 +50,7 @@ own(Top) ->
 
 finish_step(Nodes) ->
     pass_time(1),
-    %% STOP_OVERTAKES_MAIL: only the workers that are still alive report their exits and DOWNs.
+    %% GROUP_RESTART_KEEPS_MAIL: only the workers that are still alive report their exits and DOWNs.
     Workers = [Name || #{kind := "worker", name := Name} <- Nodes, is_alive(Name)],
     Reports = [lists:join(" ", [Name | Entry]) || Name <- Workers, Entry <- gen_server:call(pid(Name), report)],
     ets:insert(run, [{{finished, pid(Name)}, true} || #{name := Name} <- Nodes, not is_alive(Name)]),
@@ -69,7 +69,8 @@ until_quiet() ->
     erlang:yield(),
     erlang:statistics(total_active_tasks_all) == 1 orelse until_quiet().
 
-perform([Verb, Name | _] = Event) ->
+perform([Verb, Name | Others] = Event) ->
+    [gen_server:cast(pid(Other), work) || Verb == "stop" orelse Verb == "remove", Other <- Others, is_alive(Other)],
     Node = #{parent := Parent} = lookup({node, Name}),
     case {Verb, is_alive(Parent), is_alive(Name)} of
         {"add", true, false} -> aside(fun() -> supervisor:start_child(pid(Parent), [Node]) end);

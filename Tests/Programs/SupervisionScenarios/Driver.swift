@@ -7,7 +7,8 @@ func simulate(_ nodes: [Node], _ events: [[String]], seed: UInt64) -> String {
     let run = Run(nodes, awaits: seed % 2 == 1, simulation)
     defer { run.release() }
     do {
-        let driver = Driver(run: run, simulation: simulation, system: try simulation.machine("machine") { _ in }.system)
+        let system = try simulation.machine("machine") { _ in }.system
+        let driver = Driver(run: run, simulation: simulation, system: system, delayer: try system.spawn { Delayer() })
         return try simulation.run(deadline: .seconds(1_000_000)) { await driver.play(events) }
     } catch {
         return "error: " + "\(error)".prefix { !$0.isNewline }
@@ -18,6 +19,7 @@ private struct Driver {
     let run: Run
     let simulation: Simulation
     let system: ActorSystem
+    let delayer: ActorRef<Delayer.Message>
 
     /// Longer than a start and a stop together, so that a busy tree logs something in this time.
     private static let silence = Duration.seconds(20)
@@ -38,7 +40,7 @@ private struct Driver {
             length = run.logLength
             await simulation.sleep(for: Self.silence)
         } while run.logLength > length
-        // STOP_OVERTAKES_MAIL: only the workers that are still alive report their exits and DOWNs.
+        // GROUP_RESTART_KEEPS_MAIL: only the workers that are still alive report their exits and DOWNs.
         for node in run.nodes where node.kind == "worker" && run.isAlive(node.name) {
             run.actor(node.name)?.send(.report)
         }
@@ -49,6 +51,9 @@ private struct Driver {
     private func perform(_ words: [String]) async {
         let name = words[1]
         let node = run.nodes.first { $0.name == name }!
+        if words[0] == "stop" || words[0] == "remove" {
+            for worker in words.dropFirst(2) where run.isAlive(worker) { run.actor(worker)?.send(.work(delayer)) }
+        }
         switch words[0] {
         case "add":
             guard run.isAlive(node.parent), !run.isAlive(name) else { return }

@@ -21,16 +21,18 @@ struct Node: Sendable {
             restart: types[settings["restart"]] ?? .permanent,
             shutdown: shutdown,
             isSignificant: settings["significant"] != nil,
-            onStop: trapsExits && settings["starting"] != nil ? .finishHandler : .cancelHandler
+            onStop: cancelsHandler ? .cancelHandler : .finishHandler
         )
     }
+
+    /// STOPPING_ALWAYS_RUNS: in OTP, a worker finishes a slow start only if it traps exits.
+    private var cancelsHandler: Bool { settings["on_stop"] != nil || settings["starting"] != nil && !trapsExits }
 
     private var shutdown: Shutdown? {
         switch settings["shutdown"] {
         case "kill": .brutalKill
         case "infinity": .infinite
-        // TIMEOUT_HAS_GRACE: many kills in one step would add up to a second.
-        default: kind == "worker" ? .timeout((time(of: "shutdown") ?? .seconds(5)) - .milliseconds(100)) : nil
+        default: time(of: "shutdown").map { .timeout($0) }
         }
     }
 

@@ -7,8 +7,23 @@ enum Order: Sendable {
     /// An exit or a DOWN, as the log has it.
     case heard(String)
     case report
+    /// Takes a second, for which the worker awaits or holds its mailbox.
+    case work(ActorRef<Delayer.Message>)
+    case worked
     /// Is never received.
     case witness(KillWitness)
+}
+
+/// Answers after a second.
+struct Delayer: Behavior {
+    enum Message { case delay(Reply<Void>), answer(Reply<Void>) }
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch message {
+        case .delay(let reply): context.after(.seconds(1), send: .answer(reply))
+        case .answer(let reply): reply()
+        }
+    }
 }
 
 protocol Scripted: ActorBehavior where Message == Order {
@@ -53,6 +68,8 @@ struct Worker: Behavior, Scripted {
         case .event(let words): try perform(words, context)
         case .heard(let signal): heard.append(signal)
         case .witness: break
+        case .work(let delayer): context.ask(delayer, holdingMailbox: true, { .delay($0) }) { _ in .worked }
+        case .worked: life.log("handled")
         case .report: for entry in exchange(&heard, with: []) + ["answers"] { life.log(entry) }
         }
     }
@@ -119,7 +136,9 @@ struct AwaitingWorker: AsyncBehavior, Scripted {
 
     mutating func receive(_ order: consuming Order, _ context: borrowing Context<Order>) async throws {
         await Task.yield()
-        try worker.receive(order, context)
+        guard case .work = order else { return try worker.receive(order, context) }
+        try await context.sleep(for: .seconds(1))
+        try worker.receive(.worked, context)
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Order>) async throws {
@@ -135,8 +154,10 @@ struct SlowStarter: AsyncBehavior, Scripted {
 
     mutating func started(_ context: borrowing Context<Order>) async throws {
         let outcome = worker.beginStart(context)
-        // After a cancellation the hook returns, so that `stopping` logs the reason.
-        guard (try? await context.sleep(for: worker.life.node.time(of: "starting")!)) != nil else { return }
+        // A cancelled start has no `stopping`. A kill is in the log before the task resumes.
+        guard (try? await context.sleep(for: worker.life.node.time(of: "starting")!)) != nil else {
+            return worker.life.end("shutdown")
+        }
         worker.life.log("ready")
         try worker.finishStart(outcome, context)
     }
