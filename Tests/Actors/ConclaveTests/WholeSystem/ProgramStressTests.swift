@@ -5,6 +5,7 @@ import Testing
 @testable import ConclaveActorSimulation
 
 /// Seeded programs that combine all kinds of actors, mailboxes, links, restarts, stops and callers: see `Program`.
+/// `StopProgram` has the work that a stop must finish.
 @Suite(.admitted(.alone)) struct ProgramStressTests {
     @Test(
         "generated programs keep the contract in a simulation",
@@ -53,6 +54,53 @@ import Testing
             count += 1
         } while .now < end
         print("\(count) programs have run")
+    }
+
+    @Test("a generated stop finishes or reports the accepted work in a simulation")
+    func simulatedStops() throws {
+        for seed in testSeeds(count: testSize(quick: 500, full: 5000)) {
+            let record = StopRecord(StopProgram(seed: seed, isSimulated: true))
+            let simulation = Simulation(seed: seed)
+            let machine = try simulation.machine("app") { _ in }
+            let system = ActorSystem(
+                "program",
+                scheduler: machine.system.scheduler,
+                time: MachineTime(machine: machine.number, simulation.world),
+                instrument: nil
+            )
+            let run = StopRun(record: record, system: system) { await simulation.sleep(for: $0) }
+            do { try simulation.run { try await run.run() } } catch { record.check(false, "\(error)") }
+            if let complaint = record.firstComplaint { Issue.record("\(complaint)\n\(repeatCommand(seed: seed))") }
+        }
+    }
+
+    @Test("a generated stop finishes or reports the accepted work on real threads")
+    func realStops() async {
+        let end = ContinuousClock.now + stressDuration(testSize(quick: 1, full: 5))
+        // Several at once, because each mostly sleeps.
+        let count = await withTaskGroup(of: Int.self) { group in
+            for _ in 0..<4 {
+                group.addTask {
+                    var count = 0
+                    repeat {
+                        let seed = TestSettings.seed ?? .random(in: 0..<1 << 40)
+                        await runStop(seed: seed, repeatCommand(seed: seed))
+                        count += 1
+                    } while .now < end
+                    return count
+                }
+            }
+            return await group.reduce(0, +)
+        }
+        print("\(count) stops have run")
+    }
+
+    private func runStop(seed: UInt64, _ command: String) async {
+        let record = StopRecord(StopProgram(seed: seed, isSimulated: false))
+        let system = ActorSystem("program", workers: [1, 2, 3, 16][Int(seed % 4)], failureOutput: .none)
+        let run = StopRun(record: record, system: system) { try? await Task.sleep(for: $0) }
+        do { try await run.run() } catch { record.check(false, "\(error)") }
+        if let complaint = record.firstComplaint { Issue.record("\(complaint)\n\(command)") }
     }
 
     private func report(_ record: ProgramRecord, _ command: String) {

@@ -92,7 +92,7 @@ struct Program: Sendable {
         var member = Member(kind: random.pick(Member.Kind.allCases))
         member.options.restart = random.pick([.permanent, .permanent, .transient, .temporary])
         member.options.onRestart = random.pick([.keepMailbox, .keepMailbox, .discardMailbox])
-        member.options.onStop = random.pick([.cancelHandler, .finishHandler])
+        member.options.onStop = random.pick([.cancelHandler, .finishHandler, .finishHandler])
         member.options.runsOn = random.pick([.workers, .workers, .workers, .ownThread])
         member.options.stopsAfterMail = random.below(4) == 0
         member.options.borrowsTaskThreads = random.below(4) == 0
@@ -141,6 +141,13 @@ extension Program {
 
     /// Whether `fates` knows all that can end an incarnation.
     var isPredictable: Bool { faults.count <= 1 && !members.contains { $0.limit?.overflow == .fail } }
+
+    /// Whether the shutdown lets the member receive the mail that waits.
+    func finishesMail(of index: Int) -> Bool {
+        let member = members[index]
+        if finishesMail || member.kind == .agent || member.kind == .pool { return true }
+        return member.options.onStop == .finishHandler || member.options.stopsAfterMail
+    }
 
     /// What one fault does to each member.
     func fates(after fault: Step?) -> [Fate] {

@@ -154,6 +154,7 @@ final class ProgramRecord: ActorInstrument, @unchecked Sendable {
             }
         }
         if case PoolError.queueFull = error { return member.limit != nil && !isReceived }
+        if case PoolError.draining = error { return mayEnd && !isReceived }
         if case PoolError.workerFailed = error { return step.work == .fail }
         if case AgentError.failed = error { return update { $0.hasThrown } }
         return error is SendError && isFaulty

@@ -31,7 +31,8 @@ extension ProgramRun {
     /// Checks that a task and another handler can call the Swift actors during the hang.
     func checkProgress(beside child: Program.HungChild, _ scene: Program.Scene) async throws {
         let hang = HungCall()
-        let actor = try system.spawn("hung", options: SpawnOptions(runsOn: child.threads)) { AsyncPuppet() }
+        let options = SpawnOptions(onStop: .cancelHandler, runsOn: child.threads)
+        let actor = try system.spawn("hung", options: options) { AsyncPuppet() }
         actor.act { _ in
             await withDiscardingTaskGroup { group in
                 group.addTask { await scene.run(in: child.siblingScopes + [.swiftActor]) {} }

@@ -46,9 +46,10 @@ struct ProgramRun: Sendable {
         scene.gate.send(.open)
         scene.threadGate.signal()
         await shutdown
-        guard let expected, program.finishesMail else { return }
+        guard let expected, program.finishesMail(of: program.backlog.member) else { return }
         let count = record[program.backlog.member].received.count
-        record.check(count == expected, "shutdownAfterMail: \(count) of \(expected) messages were received")
+        record.check(count == expected, "shutdown: \(count) of \(expected) messages were received")
+        do { try await system.run() } catch { record.check(false, "run reports a loss: \(error)") }
     }
 
     private func spawn(_ index: Int, _ scene: Program.Scene, _ context: borrowing Context<Never>) throws
