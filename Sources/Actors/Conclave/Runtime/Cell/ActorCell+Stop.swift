@@ -212,8 +212,9 @@ extension ActorCell {
         if sideTable.stop.isOverdue { reportOverdueHandler(reason) }
         settleRequest(after: reason)
         // Failed starts add up.
-        let handler = sideTable.stop.requests.isEmpty ? nil : sideTable.stop.limit.handler
-        sideTable.stop.limit = StopLimit(handler: handler)
+        let isLimited = !sideTable.stop.requests.isEmpty || sideTable.stop.limit.isEarly
+        let handler = isLimited ? sideTable.stop.limit.handler : nil
+        sideTable.stop.limit = StopLimit(handler: handler, isEarly: sideTable.stop.limit.isEarly)
     }
 
     /// Decides whether an incarnation that ends before the turn of `ActorRef.stop` is the one to be stopped.
@@ -242,7 +243,7 @@ extension ActorCell {
     /// Forgets the stop of the last incarnation.
     func resetStop(_ sideTable: CellSideTable) {
         endsOfMail.subtract(exchange(&sideTable.stop.endsReached, with: 0), ordering: .relaxed)
-        if sideTable.stop.requests.isEmpty {
+        if sideTable.stop.requests.isEmpty, !sideTable.stop.limit.isEarly {
             sideTable.stop.limit.cancelCheck(system.timers)
             sideTable.stop.limit = StopLimit()
         }
