@@ -87,10 +87,10 @@ extension ActorCluster {
         // Spawned after the cluster's actors, so that a shutdown stops it first.
         let (supervisor, _) = try ActorOrigin.library.marking {
             try system.spawnSupervisor { [local, localStatus, replica, registry, jobs] context in
-                let runner = try context.spawn("job-runner") {
+                let runner = try context.spawn("job-runner", options: .cancelling) {
                     JobRunner(name, options, code, local, localStatus, replica, registry, jobs)
                 }
-                try context.spawn("job-drain", options: SpawnOptions(shutdown: .infinite)) {
+                try context.spawn("job-drain", options: StopStep.options) {
                     StopStep {
                         // A shutdown stops the kinds one after another, and all must begin their grace now.
                         if local.system.shutdownPlan != nil { jobs.stops.publish(()) }

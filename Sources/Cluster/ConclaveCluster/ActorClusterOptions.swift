@@ -92,7 +92,7 @@ public struct ActorClusterOptions: Sendable {
     /// | Raft's heartbeat | 100 ms |
     /// | the longest round trip that works | 200 ms, or 133 ms with more than three servers |
     /// | a singleton that cannot start moves | after 1 s |
-    /// | a named actor is killed in a stop, or a job stops waiting for its cancelled task | after 1 s |
+    /// | a job stops waiting for its cancelled task | after 1 s |
     /// | a failed server's durable actors move | within 2 s |
     /// | a watch ends without a majority, or the log reports a long turn | after 2 s |
     /// | references to a silent server end | after 3 s, also with a shorter lease |

@@ -12,8 +12,8 @@ final class GracefulStop: Sendable {
     private let names: ActorRef<NameRegistrar.Message>
     private let durable: DurableActors
     private let limit: StopLimit
-    /// How many messages each router had sent when a wait for it stalled.
-    private let stalls = Guarded<[ClusterName: UInt64]>([:])
+    private let routers: RouterFlush
+    private let peers: StoppingPeers
 
     private var local: LocalServer { parts.local }
 
@@ -28,109 +28,140 @@ final class GracefulStop: Sendable {
         self.names = names
         self.durable = durable
         limit = StopLimit(parts.local, parts.localStatus)
+        routers = RouterFlush(parts, limit)
+        peers = StoppingPeers(parts)
     }
 
     func run() async {
         // 1. The program ends, and can use all references meanwhile.
-        await endJobsAndCalls()
-        await forEachRoute(feedSingleton)
-        // If the peers are silent, the hooks need the rest of the lease.
-        await limit.wait(in: .program, isHopeless: { self.parts.localStatus.isLeaseAtRisk }) { await self.take(.close) }
-        // The singletons have their own rules against a stall.
-        if await !limit.wait(in: .program, progress: { self.local.now.count }, for: { await self.take(.endSingletons) })
-        {
-            await take(.dropMail)
-        }
-        try? await names.ask(timeout: .never) { .stopHolders($0) }
+        await runUntilFed()
+        if routers.hasWork, await endsCluster() { await feedLastInstances() }
+        await limit.wait(in: .program, isHopeless: isLeaseAtRisk) { await self.take(.close) }
+        if await !limit.waitForProgram({ await self.take(.endSingletons) }) { await take(.hurry) }
+        await endNamedActors()
 
-        // 2. The references pass on what they have accepted.
+        // 2. The references pass on what they have accepted. Turns send through routers, so those come last.
         let drainLimit = limit.begin(.references, waitsForMajority: local.system.shutdownPlan?.isAfterMail == true)
-        async let calls: Void? = try? durable.router.ask(timeout: .never) { .drain(drainLimit, $0) }
-        await forEachRoute(emptyRouter)
-        await calls
+        try? await durable.router.ask(timeout: .never) { .drain(drainLimit, $0) }
+        await flushNotices(in: .references)
+        await routers.empty(in: .references)
+        enter(.done)
 
-        // 3. The server leaves. Only messages that are on their way get more than a lease.
-        await limit.wait(in: .membership, patience: local.times.lease) { await self.take(.leave) }
-        await limit.wait(in: .membership) { await self.closeRoutersOfPeers() }
-        await flushConnections()
+        // 3. The server leaves. It keeps its durable actors for peers that are known to stop, and its vote for all.
+        if peers.isAnyKnown { await stayForPeers() }
+        async let stayed: Void = stayForPeers()
+        await leave()
+        await stayed
         await limit.wait(in: .membership, patience: local.times.lease) { await self.take(.passLeadership) }
     }
 
-    /// Runs the stop up to the point at which a singleton has taken the messages in its router. Closes nothing.
-    func runUntilFed(_ name: ClusterName, _ route: any AnyRoute) async {
-        await endJobsAndCalls()
-        await feedSingleton(name, route)
-    }
-
-    private func endJobsAndCalls() async {
+    /// Runs the stop up to the point at which the singletons have taken the messages in their routers. Closes nothing.
+    func runUntilFed() async {
+        enter(.feeding)
         limit.begin(.program)
-        guard !parts.localStatus.isStopped else { return }
-        await parts.jobs.drain()
-        await parts.distributedCalls.drain()
+        if !parts.localStatus.isStopped {
+            await parts.jobs.drain()
+            await parts.distributedCalls.drain()
+        }
+        membershipActor.send(.limitSingletons)
+        await routers.feedLocal()
     }
 
     private func take(_ step: Handover.Step) async {
         try? await membershipActor.ask(timeout: .never) { .stop(step, $0) }
     }
 
-    // MARK: Routers
+    /// Never goes back, although a shutdown that follows `stop` calls `runUntilFed` again.
+    private func enter(_ stage: StopStage) {
+        parts.localStatus.shared.withLock { $0.stage = max($0.stage ?? stage, stage) }
+    }
 
-    private func forEachRoute(_ body: @escaping @Sendable (ClusterName, any AnyRoute) async -> Void) async {
-        await withTaskGroup(of: Void.self) { group in
-            for (name, route) in parts.routes.sorted { group.addTask { await body(name, route) } }
+    // MARK: The program
+
+    /// If the peers are silent, the hooks need the rest of the lease.
+    @Sendable private func isLeaseAtRisk() -> Bool { parts.localStatus.isLeaseAtRisk }
+
+    /// Whether no majority remains after this server and those that stop too.
+    private func endsCluster() async -> Bool {
+        let isLast = Guarded(false)
+        let isAnswered = await limit.wait(in: .program, isHopeless: isLeaseAtRisk) { [peers] in
+            if await !peers.majorityRemains() { isLast.withLock { $0 = true } }
+        }
+        return isAnswered && isLast.withLock { $0 }
+    }
+
+    /// No instance follows these, so they first get what other singletons, turns and stopping peers have for them.
+    private func feedLastInstances() async {
+        await feedInStep(.feeding, then: .finishing)
+        await feedFromTurns()
+        await routers.finishBacklogs()
+        await feedInStep(.finishing, then: .working)
+        // Callers that continue may keep the owner busy.
+        await limit.wait(in: .program, patience: local.times.recheck, isHopeless: isLeaseAtRisk) { [durable] in
+            try? await durable.owner.ask(timeout: .never) { .pauseInboxes($0) }
+        }
+        await feedFromTurns()
+    }
+
+    private func feedInStep(_ stage: StopStage, then next: StopStage) async {
+        await flushTurns(patience: local.times.shortWait)
+        await routers.feedAll()
+        enter(next)
+        await limit.waitForProgram(isHopeless: isLeaseAtRisk) { await self.peers.wait(through: stage) }
+    }
+
+    /// The messages of peers have had turns here meanwhile.
+    private func feedFromTurns() async {
+        await flushNotices(in: .program, isHopeless: isLeaseAtRisk)
+        await routers.feedAll()
+    }
+
+    private func endNamedActors() async {
+        if parts.replica.view.content.nameCount > 0 { await flushTurns(patience: local.times.lease) }
+        let stop: @Sendable () async -> Void = { [names] in try? await names.ask(timeout: .never) { .stopHolders($0) } }
+        if await limit.waitForProgram(stop) { return }
+        // Without a shutdown, the wait has ended with the lease, which kills the actors.
+        if local.system.shutdownPlan != nil { names.send(.hurryHolders) }
+        await stop()
+    }
+
+    // MARK: Durable actors
+
+    /// Waits for the turns of the messages that this server has accepted so far, and for what they send here.
+    private func flushTurns(patience: Nanoseconds) async {
+        await limit.waitForProgram(isHopeless: isLeaseAtRisk) { [durable] in
+            try? await durable.router.ask(timeout: .never) { .awaitCalls(patience: patience, $0) }
+        }
+        await flushNotices(in: .program, isHopeless: isLeaseAtRisk)
+    }
+
+    /// Waits until the messages of the committed turns have reached their names, groups and routers.
+    private func flushNotices(in part: StopLimit.Part, isHopeless: @escaping @Sendable () -> Bool = { false }) async {
+        let sender = durable.noticeSender
+        await limit.wait(in: part, progress: { UInt64(sender.waitingCount) }, isHopeless: isHopeless) {
+            await sender.mailReceived()
         }
     }
 
-    /// Lets a singleton that runs here, or may be about to, take what waits in its router.
-    @Sendable private func feedSingleton(_ name: ClusterName, _ route: any AnyRoute) async {
-        guard let patience = route.patience, stalls.withLock({ $0[name] }) != route.sentCount else { return }
-        let isFed = await limit.wait(
-            in: .program,
-            patience: patience,
-            progress: { route.sentCount },
-            isHopeless: { [local, replica = parts.replica] in
-                let ownership = replica.view.ownership
-                return ownership.membership(epoch: ownership.singletons[name]?.owner).map { $0.holder != local.own }
-                    == true
-            },
-            for: { await route.flush(isLast: false) }
-        )
-        if !isFed { stalls.withLock { $0[name] = route.sentCount } }
+    // MARK: The membership
+
+    private func stayForPeers() async {
+        // The peers have their own limits.
+        await limit.wait(in: .peers, progress: { self.local.now.count }) { await self.peers.wait(through: .working) }
     }
 
-    @Sendable private func emptyRouter(_ name: ClusterName, _ route: any AnyRoute) async {
-        let reachedAt = Guarded(local.now)
-        await limit.wait(
-            in: .references,
-            progress: { route.sentCount },
-            isHopeless: { [self] in
-                let ownership = parts.replica.view.ownership
-                // A connection may be about to open, or a failed server about to be suspended.
-                if canReach(name, ownership) { reachedAt.withLock { [now = local.now] in $0 = now } }
-                return local.now >= reachedAt.withLock { $0 } + local.times.lease
-            },
-            for: { await route.flush(isLast: true) }
-        )
-        route.close()
-        // A shutdown counts all dead letters itself.
-        guard case let count = route.discardedCount, count > 0, local.system.shutdownPlan == nil else { return }
-        let text = "\(count) messages for the singleton \(name) were dropped, because no other server can run it"
-        local.system.publishAndPrint(LogLine(.warning, text, event: "messagesDropped", ["count": "\(count)"]))
-    }
-
-    /// Whether a server that this one reaches runs the singleton, or can take it over.
-    private func canReach(_ name: ClusterName, _ ownership: Ownership) -> Bool {
-        guard let placement = ownership.singletons[name] else { return false }
-        let status = parts.localStatus
-        if let owner = ownership.membership(epoch: placement.owner), status.isActive(owner) {
-            return status.isOpen(owner)
+    /// Only messages that are on their way get more than a lease.
+    private func leave() async {
+        await limit.wait(in: .membership, patience: local.times.lease) { await self.take(.leave) }
+        // No peer then has a call in flight to the durable actors here, or sends another one.
+        await limit.wait(in: .membership) { [durable] in
+            try? await durable.owner.ask(timeout: .never) { .announceShutdown($0) }
         }
-        return placement.candidates.contains { ownership.membership(epoch: $0).map(status.isOpen) == true }
-    }
-
-    /// Returns when no peer has a call in flight to the durable actors here, or sends another one.
-    private func closeRoutersOfPeers() async {
-        try? await durable.owner.ask(timeout: .never) { .announceShutdown($0) }
+        // Turns have run here until now.
+        await flushNotices(in: .membership)
+        await routers.empty(in: .membership)
+        routers.close()
+        await flushConnections()
     }
 
     // MARK: Connections

@@ -15,7 +15,7 @@ package struct LeaseTimes: Sendable {
     package var renewal: Nanoseconds { lease / 10 }
     /// For the drift of clocks, and for killed actors to end: 200 ms.
     package var margin: Nanoseconds { lease / 10 }
-    /// The silence before a suspension, and the time for named actors to stop: 1 s.
+    /// The silence before a suspension: 1 s.
     package var operationTimeout: Nanoseconds { lease / 2 }
     /// The silence before a server loses its vote: 10 s. A restart usually takes less.
     package var absence: Nanoseconds { 5 * lease }

@@ -113,7 +113,9 @@ extension ClusterActorSystem {
     public func assignID<Actor: DistributedActor>(_ actorType: Actor.Type) -> ActorID where Actor.ID == ActorID {
         let localActor = LocalActor()
         let remote = cluster.remote
-        guard let host = try? cluster.system.spawn(nil, { CallHost(localActor, self) }) else {
+        // `DistributedCalls` gives the running calls their time before the host is stopped.
+        let options = SpawnOptions(onStop: .cancelHandler)
+        guard let host = try? cluster.system.spawn(nil, options: options, { CallHost(localActor, self) }) else {
             // Relaxed: only the uniqueness of the number matters.
             let export = lastUnusedExport.subtract(1, ordering: .relaxed).newValue
             return ActorID(RemoteAddress(server: remote.id, process: remote.process, export: export))

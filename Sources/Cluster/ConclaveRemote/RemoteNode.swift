@@ -30,7 +30,7 @@ package final class RemoteNode: Sendable {
         let directory = try Directory(id: id, process: process, options, in: system, onEvent)
         self.directory = directory
         self.transport = transport
-        var supervision = SpawnOptions()
+        var supervision = SpawnOptions(onStop: .cancelHandler)
         supervision.standby = .tree
         supervisor = try system.spawn("remote-\(id)", options: supervision) {
             NodeBehavior(directory: directory, transport: transport)
@@ -125,7 +125,8 @@ private struct NodeBehavior: Behavior {
         guard case .setPeers(let wanted) = message else { return }
         for id in wanted.keys.sorted() where directory.peer(id) == nil {
             let peer = Peer(id, directory)
-            try context.spawn("\(id)", options: .permanent) { [transport] in PeerBehavior(peer, transport) }
+            let options = SpawnOptions(restart: .permanent, onStop: .cancelHandler)
+            try context.spawn("\(id)", options: options) { [transport] in PeerBehavior(peer, transport) }
             directory.add(peer)
         }
         transport.setPeers(wanted)

@@ -83,7 +83,7 @@ package struct ReadableJSON: Behavior {
         }
         let output = Output()
         let behavior = Worker(read: read, output: output)
-        guard let worker = try? guardedSystem?.spawn(options: SpawnOptions(restart: .temporary), { behavior }) else {
+        guard let worker = try? guardedSystem?.spawn(options: .cancelling, { behavior }) else {
             return false
         }
         context.monitor(worker) { .ended(worker, isNormal: $0.isNormal) }

@@ -12,10 +12,10 @@ import RaftCore
 struct Handover {
     /// What `GracefulStop` asks for, in this order.
     enum Step: Comparable, Sendable {
-        /// Done when no router sends to this server's singletons any more.
+        /// Done when no peer's router sends to this server's singletons any more.
         case close
         /// Both are done when no singleton runs here.
-        case endSingletons, dropMail
+        case endSingletons, hurry
         case leave
         case passLeadership
     }
@@ -31,6 +31,8 @@ struct Handover {
     private var reply: Reply<Void>?
     /// The peers whose queues had no space for the notice.
     private var uninformed: [ServerProcess] = []
+    /// The peers that have not said in this association that they are open. Their notice could come too late.
+    private var unconfirmed: Set<NodeID> = []
     /// The attempts to pass on the leadership.
     private var transfer = (count: 0, nextAt: Nanoseconds(0))
     /// The last epoch of this server that each server has drained.
@@ -49,26 +51,30 @@ struct Handover {
 
     var reachesUninformedPeer: Bool { uninformed.contains { localStatus.reaches($0.server, process: $0.process) } }
 
+    /// Whether this server's routers may send to the member.
+    ///
+    /// Those to its own singletons pause last. A peer's router may wait for room in one that asks another.
+    func isOpen(_ member: MembershipEntry) -> Bool {
+        if member.holder == local.own, step == .close { return member.phase != .suspended }
+        return localStatus.isOpen(member) && !unconfirmed.contains(member.server)
+    }
+
     // MARK: Events
 
     mutating func take(_ step: Step, _ reply: Reply<Void>, _ singletons: Singletons) {
         let isFirst = exchange(&self.step, with: step) == nil
         self.reply = reply
         // A wait that is given up at once may not have begun its step.
-        if isFirst { close(singletons) }
+        if isFirst { close() }
         switch step {
-        case .close, .passLeadership: break
-        case .endSingletons: singletons.tellHosts(.handOver)
-        case .dropMail: singletons.tellHosts(.dropMail)
-        case .leave:
-            singletons.closeRoutes()
-            localStatus.shared.withLock { $0.lease.surrender() }
+        case .close, .endSingletons, .passLeadership: break
+        case .hurry: singletons.tellHosts(.hurry)
+        case .leave: localStatus.shared.withLock { $0.lease.surrender() }
         }
     }
 
-    private mutating func close(_ singletons: Singletons) {
+    private mutating func close() {
         recordClosing(local.own, epoch: localStatus.epoch ?? 0)
-        singletons.tellHosts(.watch)
         for (server, process) in localStatus.shared.withLock({ $0.peers }).sorted(by: { $0.key < $1.key }) {
             announce(to: ServerProcess(server: server, process: process))
         }
@@ -93,11 +99,27 @@ struct Handover {
     mutating func recordDrained(by server: NodeID, epoch: UInt64) { drainedBy[server] = epoch }
 
     /// - Parameter process: nil if the association has ended.
-    mutating func associationChanged(with server: NodeID, process: UInt64?) {
+    mutating func associationChanged(with server: NodeID, process: UInt64?, _ context: borrowing MembershipContext) {
         drainedFor[server] = nil
+        unconfirmed.remove(server)
         guard let process else { return }
+        unconfirmed.insert(server)
+        confirm(server, context)
         localStatus.shared.withLock { if $0.closing[server]?.process != process { $0.closing[server] = nil } }
         announce(to: ServerProcess(server: server, process: process))
+    }
+
+    func confirm(_ server: NodeID, _ context: borrowing MembershipContext) {
+        guard unconfirmed.contains(server) else { return }
+        context.ask(links.remote.inbox(at: server), timeout: .never, { .question(.hasClosed, to: server, $0) }) {
+            .confirmed(server, hasClosed: try? $0.get())
+        }
+    }
+
+    /// - Parameter hasClosed: nil if the queue to the peer was full, or the association has ended.
+    mutating func confirmed(_ server: NodeID, hasClosed: Bool?, _ context: borrowing MembershipContext) {
+        if hasClosed == nil { context.after(.nanoseconds(local.times.tick), send: .confirm(server)) }
+        if hasClosed == false { unconfirmed.remove(server) }
     }
 
     // MARK: After each batch
@@ -113,12 +135,9 @@ struct Handover {
             stopping[member.server] = (member.process, member.epoch)
         }
         for (server, (process, epoch)) in stopping.sorted(by: { $0.key < $1.key }) where drainedFor[server] != epoch {
-            guard localStatus.reaches(server, process: process), singletons.areDrained(for: server) else { continue }
+            guard server != local.id, localStatus.reaches(server, process: process), singletons.areDrained(for: server)
+            else { continue }
             drainedFor[server] = epoch
-            guard server != local.id else {
-                drainedBy[server] = epoch
-                continue
-            }
             // If this fails, the association has ended. The next one repeats the report.
             context.run { [inbox = links.remote.inbox(at: server), own = local.id.rawValue] in
                 try await inbox.sendWhenRoom(.drained(server: own, epoch: epoch))
@@ -141,16 +160,20 @@ struct Handover {
         let isDone =
             switch step {
             case .close: !singletons.isRunningAny || senders(in: ownership).allSatisfy { drainedBy[$0] == own?.epoch }
-            case .endSingletons, .dropMail: !singletons.isRunningAny
+            case .endSingletons, .hurry: !singletons.isRunningAny
             case .leave: own == nil || !localStatus.hasMajority || localStatus.isStranded
             case .passLeadership: own != nil || !transferLeadership(ownership, context.myself)
             }
         if isDone { reply.take()?() }
     }
 
+    /// Includes the peers that have left and still pass on what their last turns have sent.
     private func senders(in ownership: Ownership) -> [NodeID] {
-        ownership.memberships.filter { $0.phase != .suspended && localStatus.reaches($0.server, process: $0.process) }
-            .map(\.server)
+        let members = ownership.memberships.filter { $0.phase != .suspended }.map(\.holder)
+        let leavers = localStatus.shared.withLock { $0.closing }.filter { ownership.membership(of: $0.key) == nil }
+            .map { ServerProcess(server: $0.key, process: $0.value.process) }
+        return (members + leavers).filter { localStatus.reaches($0.server, process: $0.process) }.map(\.server)
+            .filter { $0 != local.id }
     }
 
     private func followPeers(_ ownership: Ownership) {

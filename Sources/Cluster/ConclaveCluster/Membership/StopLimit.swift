@@ -3,7 +3,11 @@ import ConclaveClusterState
 
 /// Applies `DrainLimit` to each wait of a graceful stop. Any thread may use it.
 final class StopLimit: Sendable {
-    enum Part { case program, references, membership }
+    enum Part {
+        case program, references, membership
+        /// The wait for stopping peers. Their hooks run after their program's deadline, so it keeps half the reserve.
+        case peers
+    }
 
     private struct State {
         var beganAt: Nanoseconds?
@@ -25,7 +29,8 @@ final class StopLimit: Sendable {
     @discardableResult
     func begin(_ part: Part, waitsForMajority: Bool = false) -> DrainLimit {
         let now = local.now
-        let deadline = DrainLimit.deadline(in: local.system.shutdownPlan, lease: local.times.lease, at: now)
+        let reserve = part == .peers ? local.times.lease : 2 * local.times.lease
+        let deadline = DrainLimit.deadline(in: local.system.shutdownPlan, reserve: reserve, at: now)
         return state.withLock { state in
             let beganAt = state.beganAt ?? now
             state.beganAt = beganAt
@@ -76,6 +81,15 @@ final class StopLimit: Sendable {
             defer { group.cancelAll() }
             return await group.next() == true
         }
+    }
+
+    /// Like `wait`, for work that has its own limits against a stall.
+    @discardableResult
+    func waitForProgram(
+        isHopeless: @escaping @Sendable () -> Bool = { false },
+        _ work: @escaping @Sendable () async -> Void
+    ) async -> Bool {
+        await wait(in: .program, progress: { self.local.now.count }, isHopeless: isHopeless, for: work)
     }
 }
 

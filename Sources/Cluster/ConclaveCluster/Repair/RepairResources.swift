@@ -37,8 +37,7 @@ extension ActorCluster {
             try repairResources.front.withLock { front in
                 if let front { return front }
                 let durable = actors.durable
-                var options = SpawnOptions(restart: .transient, mailbox: .bounded(64, overflow: .rejectNewest))
-                options.stopsAfterMail = true
+                let options = SpawnOptions(restart: .transient, mailbox: .bounded(64, overflow: .rejectNewest))
                 let new = try ActorOrigin.library.marking {
                     try system.spawn(options: options) { [local, share = durable.admission.addShare()] in
                         OperatorFront(local: local, router: durable.router, admission: durable.admission, share: share)

@@ -37,7 +37,7 @@ final class IsolatedCoders: Sendable {
         defer { if let twin { Task { await twin.shutdown() } } }
         let result: Result<Value, any Error>
         do {
-            let coder = try (twin ?? system).spawn(options: SpawnOptions(restart: .temporary)) { [calls] in
+            let coder = try (twin ?? system).spawn(options: .cancelling) { [calls] in
                 Coder(calls: calls, use: use, limit: limit ?? use.budget, body: body)
             }
             defer { coder.stop() }

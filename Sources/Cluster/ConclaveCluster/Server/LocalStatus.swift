@@ -14,6 +14,8 @@ final class LocalStatus: Sendable {
         var closing: [NodeID: (process: UInt64, epoch: UInt64)] = [:]
         /// This server is closing, and no turn can be committed, because other servers have stopped gracefully.
         var isStranded = false
+        /// Nil until the graceful stop begins.
+        var stage: StopStage?
         var isStopped = false
         /// Why Raft stopped.
         var failure: ExitReason?
@@ -40,6 +42,9 @@ final class LocalStatus: Sendable {
     var hasMajority: Bool { shared.withLock { [leaseTime] in !$0.isStopped && leaseTime < $0.lease.confirmedUntil } }
 
     var isStranded: Bool { shared.withLock { $0.isStranded } }
+
+    /// Nil unless this server stops. A shutdown counts from its beginning, when other actors end first.
+    var stage: StopStage? { shared.withLock { $0.stage } ?? local.system.shutdownPlan.map { _ in .feeding } }
 
     /// Whether the lease has had no renewal for half of its length.
     var isLeaseAtRisk: Bool {

@@ -2,6 +2,9 @@ import Conclave
 
 /// Delays the end of its parent and its earlier siblings by a step.
 struct StopStep: AsyncBehavior {
+    /// For a step that has its own limits.
+    static let options = SpawnOptions(restart: .temporary, shutdown: .infinite)
+
     let step: @Sendable () async -> Void
 
     func receive(_ message: consuming Never, _ context: borrowing Context<Never>) async {}
@@ -16,7 +19,7 @@ extension LocalServer {
     @discardableResult
     func addShutdownStep(for owner: ActorHandle, _ step: @escaping @Sendable () async -> Void) -> Bool {
         let actor = try? ActorOrigin.library.marking {
-            try system.spawn(options: SpawnOptions(shutdown: .infinite)) { [system] in
+            try system.spawn(options: StopStep.options) { [system] in
                 StopStep { if system.shutdownPlan != nil { await step() } }
             }
         }

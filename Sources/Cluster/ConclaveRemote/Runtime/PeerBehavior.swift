@@ -223,7 +223,8 @@ struct PeerBehavior: Behavior {
             pieces.close(stream)
             return whole.withUnsafeBytes { deliver(incoming, UnsafeRawBufferPointer(rebasing: $0[offset...])) }
         }
-        guard let child = try? context.spawn(nil, { Unpacker(incoming: incoming, bytes: whole, offset: offset) }) else {
+        let unpacker = Unpacker(incoming: incoming, bytes: whole, offset: offset)
+        guard let child = try? context.spawn(options: SpawnOptions(onStop: .cancelHandler), { unpacker }) else {
             throw .stopped
         }
         context.monitor(child) { _ in .unpacked(incoming, stream: stream) }

@@ -116,7 +116,7 @@ import Testing
         #expect(time < .seconds(1))
     }
 
-    @Test("a graceful stop kills a named actor that does not end within half a lease", .proves("unique-14"))
+    @Test("a graceful stop kills a named actor whose hook exceeds its shutdown time", .proves("unique-14"))
     func stuckNamedActor() throws {
         let world = try CounterCluster()
         let first = try world.cluster(NodeID(1))

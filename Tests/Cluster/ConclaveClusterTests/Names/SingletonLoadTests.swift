@@ -119,10 +119,11 @@ import Testing
         #expect(try stopHost(backlog: [4, 4, 1, 1, 4, 1], options, withSystem: withSystem)[0] == 6)
     }
 
-    @Test("a graceful stop kills a singleton that is stuck, or exceeds its own timeout", .proves("unique-13"))
+    @Test("a graceful stop gives each handler of a singleton its shutdown time", .proves("unique-13"))
     func stuck() throws {
         #expect(try stopHost(backlog: [1000, 1], .permanent) == [0, 5])
         let options = SpawnOptions(restart: .permanent, shutdown: .timeout(.seconds(3)))
-        #expect(try stopHost(backlog: [2, 2, 2], options) == [1, 3])
+        #expect(try stopHost(backlog: [2, 2, 2], options) == [3, 5])
+        #expect(try stopHost(backlog: [4, 2], options) == [0, 3])
     }
 }

@@ -28,9 +28,9 @@ import Testing
     /// The sender stops with `shutdownAfterMail`, and the receiver with `shutdown`. They share a system in the rows
     /// `local`, `keyed` and `singleton`.
     private static let table: [SendWorld.Reference: String] = [
-        .local: "LRHH LRRR HHHH LRRH LLLR",
-        .keyed: "HHHH HHRR HHHH HHRH LLLR",
-        .remote: "LRHH LRRR LLRR LRRR LLLR",
+        .local: "LRHH LRRR HHHH LRRH LRRH",
+        .keyed: "HHHH HHRR HHHH HHRH HHRH",
+        .remote: "LRHH LRRR LLRR LRRR LRLH",
         .singleton: "HHHH HHRR HHHH HHHH HHHH",
         .remoteSingleton: "HHHH HHRR LLRR HHHH LLLR",
         .durable: "LRHR LRRR LRRR LRRR LLLR",

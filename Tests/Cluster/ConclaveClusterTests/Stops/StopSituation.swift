@@ -81,8 +81,7 @@ struct StopSituation: Sendable, CustomTestStringConvertible {
             try world.end(end, ids)
             let stored = try world.stored()
             #expect(world.tally["handled"] == 20 && world.tally["saved"] == 1)
-            // If all servers stop, the peers may have left.
-            #expect(ids.count == 1 ? stored == 21 && world.tally["dropped"] == 0 : stored + world.tally["errors"] >= 21)
+            #expect(stored == 21 && world.tally["dropped"] == 0)
         }
     }
 
@@ -114,9 +113,7 @@ struct StopSituation: Sendable, CustomTestStringConvertible {
             #expect(world.tally["saved"] == (savesState ? singletons : 0))
             if servers > 1 { try world.simulation.advance(by: .seconds(100)) }
             #expect(world.tally["handled"] >= handled)
-            // Each instance may have been cancelled in one message.
-            let unreported = mail * singletons - world.tally["handled"] - world.tally["dropped"]
-            #expect((0...singletons).contains(unreported))
+            #expect(world.tally["handled"] + world.tally["dropped"] == mail * singletons)
         }
     }
 

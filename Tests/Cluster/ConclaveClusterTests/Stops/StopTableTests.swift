@@ -23,7 +23,7 @@ import Testing
         StopSituation("a singleton hangs behind a full router") {
             let world = try World(1, options: World.options(capacity: 10), pace: .seconds(1000))
             world[1].send(100)
-            #expect(try world.end(.stop) < .seconds(11))
+            #expect(try world.end(.stop) < .seconds(6))
         },
         StopSituation("the server of a singleton cannot be reached") {
             let world = try World(3)
@@ -106,8 +106,7 @@ import Testing
         .chain("to a plain actor", .afterMail, capacity: 10, toSingleton: false, arriving: 185),
         .chain("to a singleton, in a stop", .stop, capacity: 10, toSingleton: true, arriving: 185).fullOnly,
         .chain("to a singleton, in a shutdown", .shutdown, capacity: 10, toSingleton: true, arriving: 185),
-        // All singletons end together.
-        .chain("from a mailbox to a singleton", .stop, capacity: nil, toSingleton: true, arriving: 0),
+        .chain("from a mailbox to a singleton", .stop, capacity: nil, toSingleton: true, arriving: 200),
         StopSituation("the singleton has not started yet") {
             let world = try World(1) { _, _ in World.Program() }
             let worker = try world.cluster(1).singleton("w") { _ in Worker(tally: world.tally, pace: .zero) }

@@ -215,8 +215,8 @@ struct JobRunner: Behavior {
     {
         guard context.system.forgoesTrapIsolation,
             worker.claim.record.needsIsolation || replica.memberStatus(replica.view.content.ownership).isAnyAbsent
-        else { return try context.spawn { worker } }
-        return try isolation.system(local, context).spawn { worker }
+        else { return try context.spawn(options: .cancelling) { worker } }
+        return try isolation.system(local, context).spawn(options: .cancelling) { worker }
     }
 
     private mutating func cancel(_ token: UInt64, _ context: borrowing Context<Message>) {

@@ -33,7 +33,9 @@ struct DurableOwner: Behavior {
         case alarm
         /// The owner sends this to itself. The messages that wait before it then share its commits and frames.
         case flush
-        /// Replies when the other servers' routers have nothing in flight to this one.
+        /// Replies when no turn runs. See `OwnerCore.pausesInboxes`.
+        case pauseInboxes(Reply<Void>)
+        /// Replies when the other servers' routers have nothing in flight to this one, and the last turns are released.
         case announceShutdown(Reply<Void>)
         case settled(ServerProcess)
     }
@@ -53,6 +55,7 @@ struct DurableOwner: Behavior {
     private var ticker: Ticker<Message>
     private var pendingFlush = PendingFlush()
     private var isFollowing = false
+    private var paused: Reply<Void>?
     private var shutdownWait: (reply: Reply<Void>, routers: [ServerProcess])?
 
     init(
@@ -128,6 +131,9 @@ struct DurableOwner: Behavior {
             // The log works while the outcomes are encoded.
             performEffects(context)
             outboxes.pack()
+        case .pauseInboxes(let reply):
+            core.pausesInboxes = true
+            paused = reply
         case .announceShutdown(let reply):
             let memberships = core.owned.content.ownership.memberships
             let others = memberships.filter { $0.server != local.id && $0.phase != .suspended }
@@ -145,7 +151,10 @@ struct DurableOwner: Behavior {
         releaser.record()
         outboxes.send()
         if outboxes.hasOutcomes || core.commits.canStart { pendingFlush.request(.flush, context) }
-        if shutdownWait?.routers.contains(where: isAwaited) == false { shutdownWait.take()?.reply() }
+        if paused != nil, core.gates.busyCount == 0 { paused.take()?() }
+        if shutdownWait?.routers.contains(where: isAwaited) == false, !awaitsLastCommits {
+            shutdownWait.take()?.reply()
+        }
         ticker.batchEnded(rest: rest, context)
     }
 
@@ -153,6 +162,12 @@ struct DurableOwner: Behavior {
         ticker.stop(context)
         outboxes.pack()
         outboxes.send()
+    }
+
+    /// Whether this server has left, and a commit that may have preceded that has no result yet.
+    private var awaitsLastCommits: Bool {
+        replica.view.ownership.membership(of: local.own) == nil && !core.commits.slots.isEmpty
+            && !localStatus.isStranded
     }
 
     /// Whether a stop waits for this server's router.

@@ -46,7 +46,7 @@ extension OwnerCore {
             }
             // An actor that always has mail must give its gate to those that wait for one, unless calls keep it.
             if mayHaveMail {
-                if ready.isEmpty || !gates[slot].waiting.isEmpty {
+                if ready.isEmpty && takesMail || !gates[slot].waiting.isEmpty {
                     gates[slot].hasMail = true
                 } else {
                     ready.add(actor)

@@ -28,7 +28,7 @@ extension OwnerCore {
         gates.settleIdle()
         while let actor = owned.dueQueue.takeDue(at: time.logTime) { ready.add(actor) }
         let limit = max(settings.gateLimit + waits.callCount, gates.busyCount + 1)
-        while gates.busyCount < limit, let actor = ready.take() {
+        while takesMail, gates.busyCount < limit, let actor = ready.take() {
             if let shard = owned.shards[actor.shard] { wake(GateID(actor: actor, epoch: shard.epoch)) }
         }
         var loads: [(slot: Gates.Slot, actor: ActorKey, calls: Gate.NextCalls)] = []

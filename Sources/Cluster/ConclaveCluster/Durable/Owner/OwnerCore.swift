@@ -28,6 +28,8 @@ struct OwnerCore {
     /// The calls that were added and have not ended. Invariant: each is in `early` or at one gate.
     var callCount = 0
     var ready = ReadyQueue()
+    /// Stored messages and timers wait for the next start, because the singletons that their turns may send to end.
+    var pausesInboxes = false
     var waits = WaitingTurns()
     /// The actors that must retry a suspect item alone. Only the first of them may do so now: see `TurnPlan`.
     var isolatedRetries: [GateID] = []
@@ -53,6 +55,9 @@ struct OwnerCore {
 
     /// Whether no call, due item or commit is left. A commit in flight keeps its gate busy.
     var isIdle: Bool { callCount == 0 && gates.busyCount == 0 && ready.isEmpty && waits.isEmpty }
+
+    /// A call may have to wait for stored messages, so it lifts a pause.
+    var takesMail: Bool { !pausesInboxes || callCount > 0 }
 
     /// Whether one call is all the work. Its commit then has no other turn to wait for.
     var hasOnlyOneCall: Bool { callCount == 1 && gates.busyCount == 1 }

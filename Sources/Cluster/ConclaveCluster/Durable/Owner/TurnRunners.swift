@@ -186,7 +186,7 @@ struct TurnRunners {
     {
         let runnerState = RunnerState(isGuarded: isGuarded, in: local.root)
         let owner = context.myself
-        let options = SpawnOptions(restart: .temporary)
+        let options = SpawnOptions.cancelling
         let surprises = durable.hooks?.surprises
         let runner =
             if isGuarded {

@@ -18,11 +18,11 @@ struct DrainLimit {
         progressAt = now
     }
 
-    /// The time limit of a shutdown, less some time for the rest of the stop.
-    static func deadline(in shutdown: ActorSystem.ShutdownPlan?, lease: Nanoseconds, at now: Nanoseconds)
+    /// The time limit of a shutdown, less `reserve` or a quarter for the rest of the stop.
+    static func deadline(in shutdown: ActorSystem.ShutdownPlan?, reserve: Nanoseconds, at now: Nanoseconds)
         -> Nanoseconds?
     {
-        shutdown?.deadline.map { Nanoseconds(count: $0) }.map { $0 - min(2 * lease, $0.since(now) / 4) }
+        shutdown?.deadline.map { Nanoseconds(count: $0) }.map { $0 - min(reserve, $0.since(now) / 4) }
     }
 
     mutating func recordProgress(at now: Nanoseconds) { progressAt = now }
