@@ -105,18 +105,18 @@ extension Shape {
 
     private static func ofActor(_ name: String, _ mailbox: Mailbox) -> [Shape] {
         ofTarget(name) { trial in
-            let actor = try trial.system.spawn(options: SpawnOptions(restart: .transient, mailbox: mailbox)) {
-                Faulty()
-            }
+            var options = Trial.restarting
+            options.mailbox = mailbox
+            let actor = try trial.system.spawn(options: options) { Faulty() }
             return Target(actor) { actor.stop() }
         }
     }
 
     private static func fanOut(_ trial: Trial, isAwaited: Bool) async throws {
-        let parts = try (0..<trial.count).map { _ in try trial.system.spawn { Faulty() } }
-        let askers = try parts.map { _ in try trial.system.spawn { Runner() } }
-        let callers = try parts.map { _ in try trial.system.spawn { Runner() } }
-        let hub = try trial.system.spawn { Runner() }
+        let parts = try (0..<trial.count).map { _ in try trial.system.spawn(options: Trial.cancelling) { Faulty() } }
+        let askers = try parts.map { _ in try trial.system.spawn(options: Trial.cancelling) { Runner() } }
+        let callers = try parts.map { _ in try trial.system.spawn(options: Trial.cancelling) { Runner() } }
+        let hub = try trial.system.spawn(options: Trial.cancelling) { Runner() }
         try await hub.begin {
             try await withThrowingDiscardingTaskGroup { group in
                 for part in parts { group.addTask { _ = try await part.ask(timeout: patience) { .hang($0) } } }
@@ -132,7 +132,7 @@ extension Shape {
     }
 
     private static func line(_ trial: Trial) async throws {
-        let stages = try (0...trial.count).map { _ in try trial.system.spawn { Runner() } }
+        let stages = try (0...trial.count).map { _ in try trial.system.spawn(options: Trial.cancelling) { Runner() } }
         try await stages[0].begin { try await Task.sleep(for: patience) }
         try await trial.measure {
             for (before, stage) in zip(stages, stages.dropFirst()) {

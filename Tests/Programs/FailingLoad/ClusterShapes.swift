@@ -55,7 +55,7 @@ extension Shape {
     private static var ofRemoteActor: [Shape] {
         ofTarget("remote actor") { trial in
             let (near, far) = try await trial.startServers()
-            try await far.register(far.system.spawn(options: .transient) { Faulty() }, as: "faulty")
+            try await far.register(far.system.spawn(options: Trial.restarting) { Faulty() }, as: "faulty")
             return Target(try await near.find("faulty", of: Faulty.Message.self)) { await far.stop() }
         }
     }

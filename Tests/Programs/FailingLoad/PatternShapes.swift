@@ -9,7 +9,9 @@ extension Shape {
 
     private static func ofKeys(_ name: String, _ keys: Int) -> [Shape] {
         ofTarget(name) { trial in
-            let actors = try trial.system.spawn { KeyedActors(idleTime: patience) { (_: String) in Faulty() } }
+            let actors = try trial.system.spawn(options: Trial.cancelling) {
+                KeyedActors(options: Trial.restarting, idleTime: patience) { (_: String) in Faulty() }
+            }
             return Target(actors, keys: keys) { actors.stop() }
         }
     }
@@ -18,7 +20,7 @@ extension Shape {
     private static var ofChildren: [Shape] {
         ofTarget("children") { trial in
             let parent = try trial.system.spawn {
-                DynamicSupervisor(options: .transient, intensity: Trial.intensity) { (_: Int) in Faulty() }
+                DynamicSupervisor(options: Trial.restarting, intensity: Trial.intensity) { (_: Int) in Faulty() }
             }
             let group = trial.system.registry.group("all", of: Faulty.Message.self)
             let topic = Topic<Int>()

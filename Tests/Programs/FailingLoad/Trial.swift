@@ -26,6 +26,9 @@ final class Trial: Sendable {
 
     private init(count: Int) { self.count = count }
 
+    /// For actors that hang until they are stopped.
+    static let cancelling = SpawnOptions(onStop: .cancelHandler)
+    static let restarting = SpawnOptions(restart: .transient, onStop: .cancelHandler)
     static let intensity = RestartIntensity(1_000_000, per: .seconds(1))
 
     private static func makeSystem() -> ActorSystem {
