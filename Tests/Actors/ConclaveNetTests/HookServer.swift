@@ -48,11 +48,12 @@ struct HookServer {
         _ watcher: Watcher? = nil,
         limitBytes: Int = Connection.defaultOutputLimitBytes,
         readAheadBytes: Int? = nil,
+        options: SpawnOptions = SpawnOptions(),
         system: ActorSystem = ActorSystem("hooks", workers: 2, failureOutput: .none)
     ) throws {
         let socket = try Socket.listen(on: .loopback(port: 0))
         let events = try watcher?.make(for: system)
-        try system.spawn {
+        try system.spawn(options: options) {
             if let readAheadBytes {
                 return Listener(on: socket, readAheadLimitBytes: readAheadBytes) {
                     Hooked(connection: $0, hooks: hooks)

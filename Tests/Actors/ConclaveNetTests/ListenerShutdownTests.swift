@@ -48,6 +48,25 @@ extension Loopback {
             withExtendedLifetime(clients) {}
         }
 
+        @Test("the connections of a listener with cancelHandler do not wait for their work")
+        func cancelsWork() async throws {
+            let server = try HookServer(options: SpawnOptions(onStop: .cancelHandler))
+            let warnings = Guarded<[String]>([])
+            server.system.onLog(from: .warning) { line in warnings.withLock { $0.append(line.text) } }
+            let (client, actor) = try await server.connect()
+            let runs = Inbox<Void>()
+            actor.send(
+                Code { _, context in
+                    context.run({ try await Task.sleep(for: .seconds(3600)) }) { _ in Code { _, _ in } }
+                    runs.add(())
+                }
+            )
+            await runs.next()
+            await server.system.shutdown()
+            #expect(warnings.withLock { $0 } == [])
+            withExtendedLifetime(client) {}
+        }
+
         enum Ending: CaseIterable { case finish, closeOutput, finishInStopping }
 
         @Test("a shutdown delivers finishing output", arguments: Watcher.allCases, Ending.allCases)

@@ -15,7 +15,8 @@ public import Conclave
 /// At `maximumConnections` the listener accepts further connections and closes them at once, so that their clients do
 /// not wait. If the process has no file descriptors left, it tries again every 100 ms. It logs both as warnings.
 ///
-/// A listener that stops accepts no more connections, and stops all its actors at the same time.
+/// A listener that stops accepts no more connections, and stops all its actors at the same time. They have the
+/// listener's `onStop` option.
 public struct Listener<Accepted: Behavior>: Behavior {
     /// What the listener sends to itself.
     public typealias Message = ListenerMessage
