@@ -36,7 +36,7 @@ private final class SteppedClient {
     private let steps = TestSteps()
     private let clock = TestClock()
     private let ended = Outcomes()
-    private let system: ActorSystem
+    let system: ActorSystem
 
     init() throws {
         system = ActorSystem("client", scheduler: steps, time: clock)
@@ -97,6 +97,18 @@ private struct Depths: StateMachine {
         client.servers[0].answer(batch: 1, 2, with: 20)
         client.advance()
         #expect(client.outcomes == ["7: 70", "2: 20"])
+    }
+
+    @Test("a stop sends no request that still waits, so its caller knows that it is not done")
+    func stopBeforeMail() throws {
+        let client = try SteppedClient()
+        client.submit("first")
+        client.advance()
+        client.submit("second")
+        Task(executorPreference: client.system.taskExecutor) { [actor = client.requester.actor] in actor.stop() }
+        client.advance()
+        #expect(client.servers[0].sizes == [1])
+        #expect(client.outcomes.sorted() == ["first: OutcomeUnknown", "second: NotDone"])
     }
 
     @Test("each request of a batch ends at its own deadline, whatever the others do")

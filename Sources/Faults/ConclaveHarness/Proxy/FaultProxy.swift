@@ -61,7 +61,8 @@ package final class FaultProxy: Sendable {
 
     private func accept(on socket: Socket, as name: String, route: Route?) throws {
         let events = try system.socketEvents()
-        try system.spawn(name, options: .permanent) {
+        // A relay that is stopped forwards no more bytes.
+        try system.spawn(name, options: SpawnOptions(restart: .permanent, onStop: .cancelHandler)) {
             Listener(on: socket, maximumConnections: Self.maximumConnections, events: events) {
                 LinkRelay($0, route: route, events: events, proxy: self)
             }

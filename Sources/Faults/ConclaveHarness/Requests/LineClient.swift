@@ -67,7 +67,7 @@ final class LineClient: Sendable {
 
     private func connect(to port: UInt16, timeout: Duration) async throws -> ActorRef<LineConnection.Message> {
         let events = try system.socketEvents()
-        let connection = try system.spawn(nil, options: SpawnOptions(restart: .temporary)) {
+        let connection = try system.spawn(options: SpawnOptions(onStop: .cancelHandler)) {
             LineConnection(port: port, events: events)
         }
         do { try await connection.ask(timeout: timeout) { .connect($0) } } catch {

@@ -108,7 +108,7 @@ struct ClientActor: Behavior {
         let myself = context.myself
         completion.take()
         do {
-            changes[id] = try context.spawn {
+            changes[id] = try context.spawn(options: SpawnOptions(onStop: .cancelHandler)) {
                 MembershipChange(command, servers, timeout: timeout, completion) { myself.send(.changeEnded(id)) }
             }
         } catch {

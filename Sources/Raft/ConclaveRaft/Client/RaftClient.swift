@@ -127,7 +127,8 @@ final class ClientRequester: Sendable {
     private let lastRequest = Atomic<UInt64>(0)
 
     init(_ servers: [any ClientServer], in system: ActorSystem) throws {
-        actor = try system.spawn { ClientActor(servers) }
+        // A waiting request fails with `NotDone`. If a stop sent it first, its outcome would be unknown.
+        actor = try system.spawn(options: SpawnOptions(onStop: .cancelHandler)) { ClientActor(servers) }
     }
 
     /// Sends a request and waits for its result. Cancels it if the task is cancelled.

@@ -164,7 +164,7 @@ private final class NetworkStation: Transport {
     }
 
     func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {
-        try context.spawn("network") { [network, handshake, onRefusal] in
+        try context.spawn("network", options: SpawnOptions(restart: .temporary)) { [network, handshake, onRefusal] in
             NetworkPresence(network: network, handshake: handshake, sink: sink, onRefusal: onRefusal)
         }
     }

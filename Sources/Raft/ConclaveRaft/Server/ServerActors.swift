@@ -34,9 +34,17 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     /// A random number for this start of the server.
     let process: UInt64
 
+    /// A stop discards their queues. That loses no acknowledged write, and a backlog would only delay the stop.
+    private static var common: SpawnOptions { SpawnOptions(restart: .temporary, onStop: .cancelHandler) }
+
     /// The options of actors that write to the disk. No time limit for stopping: a write that hangs must not overlap
     /// with the next server on the same files.
-    private static var blocking: SpawnOptions { SpawnOptions(shutdown: .infinite, runsOn: .ownThread) }
+    private static var blocking: SpawnOptions {
+        var options = common
+        options.shutdown = .infinite
+        options.runsOn = .ownThread
+        return options
+    }
 
     private var warn: @Sendable (String) -> Void { { [onEvent = configuration.onEvent] in onEvent(.warning($0)) } }
 
@@ -48,13 +56,13 @@ struct ServerActors<Machine: StateMachine>: Sendable {
             [files, snapshot, warn, delay = configuration.hooks?.snapshotDelay] in
             SnapshotService(files, current: snapshot, thread: thread, delay: delay, warn: warn)
         }
-        let sender = try node.spawn("snapshot-sender") { [files, snapshot] in
+        let sender = try node.spawn("snapshot-sender", options: Self.common) { [files, snapshot] in
             SnapshotSender(files, current: snapshot, outbox: outbox)
         }
         let onChange = configuration.hooks?.onReplicaChange
         // A server that runs alone renews no lease, so near the limit it would wait until the copy is written.
         let copyLimit = configuration.runsAlone ? nil : options.memoryLimit
-        let applier = try node.spawn("applier") { [self] in
+        let applier = try node.spawn("applier", options: Self.common) { [self] in
             Applier(
                 state.take(),
                 fresh: machine,
@@ -171,7 +179,9 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 onStanding: configuration.onStanding
             )
         }
-        guard let probe = configuration.hooks?.probe else { return try node.spawn("consensus", make) }
-        return try node.spawn("consensus") { ProbedConsensus(make(), probe) }
+        guard let probe = configuration.hooks?.probe else {
+            return try node.spawn("consensus", options: Self.common, make)
+        }
+        return try node.spawn("consensus", options: Self.common) { ProbedConsensus(make(), probe) }
     }
 }

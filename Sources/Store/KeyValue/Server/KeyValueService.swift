@@ -69,13 +69,17 @@ package final class KeyValueService: Sendable {
         information.store.listen(hub)
     }
 
+    /// `finish` answers the commands that have arrived. A stop after it must not begin further ones.
+    private static var actorOptions: SpawnOptions { SpawnOptions(restart: .permanent, onStop: .cancelHandler) }
+
     /// Starts all actors except the listener. `listen` calls this.
     package func start(in system: ActorSystem, shardCount: Int = 1) throws {
         precondition(shardCount > 0, "clients need a shard")
-        try system.spawn("expirer", options: .permanent) { [self] in Expirer(server, sharedState: information.store) }
-        try system.spawn("subscriber-watchdog", options: .permanent) { [self] in SubscriberWatchdog(self) }
+        let options = Self.actorOptions
+        try system.spawn("expirer", options: options) { [self] in Expirer(server, sharedState: information.store) }
+        try system.spawn("subscriber-watchdog", options: options) { [self] in SubscriberWatchdog(self) }
         let shards = try (1...shardCount).map { number in
-            try system.spawn("clients-\(number)", options: .permanent) { [self] in ClientShard(self) }
+            try system.spawn("clients-\(number)", options: options) { [self] in ClientShard(self) }
         }
         clients.withLock { $0.shards = shards }
     }
@@ -85,7 +89,7 @@ package final class KeyValueService: Sendable {
 
     package func listen(on socket: Socket, events: any SocketEvents, in system: ActorSystem, shardCount: Int) throws {
         try start(in: system, shardCount: shardCount)
-        try system.spawn("clients", options: .permanent) { [self] in
+        try system.spawn("clients", options: Self.actorOptions) { [self] in
             ClientListener(on: socket, events: events, service: self)
         }
     }
