@@ -42,7 +42,7 @@ struct InspectedProgram: Sendable {
         self.system = system
         self.allowsChanges = allowsChanges
         system.recorder.start()
-        trees = try context.spawn("actors", options: .permanent) {
+        trees = try context.spawn("actors", options: .inspector) {
             SharedScan<ActorTree> { previous in
                 var census = await system.census(timeout: .milliseconds(100), maximumActors: ActorTree.maximumActors) {
                     // This task passes the workers' shared queue behind the questions so far. Otherwise the program's
@@ -56,11 +56,11 @@ struct InspectedProgram: Sendable {
             durable = nil
             return
         }
-        let scans = try context.spawn("durable", options: .permanent) {
+        let scans = try context.spawn("durable", options: .inspector) {
             SharedScan<DurableInspection> { _ in try await DurableInspection(of: cluster, timeout: Self.requestTimeout)
             }
         }
-        let readable = try context.spawn("values", options: .permanent) {
+        let readable = try context.spawn("values", options: .inspector) {
             ReadableJSON(cluster, isSimulated: isSimulated)
         }
         durable = Durable(cluster: cluster, scans: scans, readable: readable, repairs: RepairService(cluster))

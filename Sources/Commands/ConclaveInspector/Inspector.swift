@@ -18,7 +18,7 @@ public struct Inspector: Sendable {
     /// Where it listens, with the port that the kernel has chosen for port 0.
     public let address: SocketAddress
     private let publicAddress: PublicAddress?
-    private let supervisor: ActorRef<Never>
+    let supervisor: ActorRef<Never>
     private let portClosed: AsyncStream<Never>
 
     /// The page's address, such as `http://127.0.0.1:7080/`. For a wildcard address, it names loopback.
@@ -88,17 +88,19 @@ public struct Inspector: Sendable {
         let socket = try Socket.listen(on: address)
         // With the system's own events, busy workers would poll this socket between batches, even without a viewer.
         let events = DispatchSocketEvents()
-        let (supervisor, _) = try ActorOrigin.library.marking {
-            try system.spawnSupervisor("inspector") { context in
-                let program = try InspectedProgram(cluster: cluster, allowsChanges: allowsChanges, under: context)
-                let service = InspectorService(program: program, password: password, publicAddress: proxy)
-                try context.spawn("http", options: .permanent) {
-                    HTTPConnection.listener(
-                        on: socket,
-                        outputLimitBytes: Self.outputLimitBytes,
-                        service: service,
-                        events: events
-                    )
+        let supervisor = try ActorOrigin.library.marking {
+            try system.spawn("inspector") {
+                InspectorSupervisor { context in
+                    let program = try InspectedProgram(cluster: cluster, allowsChanges: allowsChanges, under: context)
+                    let service = InspectorService(program: program, password: password, publicAddress: proxy)
+                    try context.spawn("http", options: .inspector) {
+                        HTTPConnection.listener(
+                            on: socket,
+                            outputLimitBytes: Self.outputLimitBytes,
+                            service: service,
+                            events: events
+                        )
+                    }
                 }
             }
         }
@@ -116,4 +118,18 @@ public struct Inspector: Sendable {
         // Dispatch releases the socket on its own queue.
         for await _ in portClosed {}
     }
+}
+
+/// Not a `Supervisor`, because one that gives up ends `ActorSystem.run`. The program works without its inspector.
+private struct InspectorSupervisor: Behavior {
+    let startChildren: (borrowing Context<Never>) throws -> Void
+
+    func started(_ context: borrowing Context<Never>) throws { try startChildren(context) }
+
+    func receive(_ message: consuming Never, _ context: borrowing Context<Never>) {}
+}
+
+extension SpawnOptions {
+    /// A viewer must not delay the program's shutdown, so a stop cancels requests and scans.
+    static let inspector = SpawnOptions(restart: .permanent, onStop: .cancelHandler)
 }

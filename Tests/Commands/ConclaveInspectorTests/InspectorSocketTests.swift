@@ -65,6 +65,17 @@ struct InspectorSocketTests {
         await system.shutdown()
     }
 
+    @Test("an inspector that fails too often ends alone, and is no failure of the program")
+    func givingUp() async throws {
+        let supervisor = try Inspector.start(on: .loopback(port: 0), in: system).supervisor
+        let child = try #require(supervisor.cell.sideTable?.children?.all.first)
+        system.onEvent { if case .actorRestarted = $0 { child.kill() } }
+        child.kill()
+        _ = await supervisor.terminatedRegardless()
+        #expect(system.counts.restartLimitsExceeded == 1 && system.serverFailure == nil)
+        await system.shutdown()
+    }
+
     @Test("a system whose server has failed is not live")
     func deadServer() async throws {
         let inspector = try Inspector.start(on: .loopback(port: 0), in: system)
