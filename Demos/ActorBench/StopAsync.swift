@@ -26,7 +26,7 @@ private func conclaveStopAsync(_ count: Int) async throws -> Double {
                 let handled = Latch(groupSize)
                 let sessions = try (0..<groupSize).map { _ in try system.spawn { Session() } }
                 for session in sessions { session.send(handled) }
-                // A stop could otherwise overtake the message, and the work would vary.
+                // Otherwise some actors would have mail at their stop, and the work would vary.
                 await handled.wait()
                 for session in sessions { session.stop() }
                 for session in sessions { _ = try await session.terminated() }

@@ -36,7 +36,7 @@ let customers = ["alice", "bob"]
 func bank() -> Supervisor {
     Supervisor { context in
         for customer in customers {
-            let account = try context.spawn(customer, options: .permanent) { Account(balance: openingBalance) }
+            let account = try context.spawn(customer) { Account(balance: openingBalance) }
             try context.system.registry.register(customer, account)
         }
     }
