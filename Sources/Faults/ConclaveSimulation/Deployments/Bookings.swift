@@ -8,29 +8,52 @@ final class Bookings: Sendable {
         case send
         /// Through a singleton.
         case letter
+        /// From a turn to a singleton.
+        case notice
+        /// Through a singleton that books it after the result of `Context.ask`.
+        case bill
         case job
         /// From a `stopping` hook.
         case hook
+
+        var needsSingleton: Bool { self == .letter || self == .notice || self == .bill }
     }
 
-    /// One deployment, in which each server stops once.
+    /// One deployment, in which each server stops at most once.
     struct Round {
-        enum Fault: String, CaseIterable { case slowDisks = "slow-disks", cutLinks = "cut-links" }
+        enum Fault: String, CaseIterable {
+            case slowDisks = "slow-disks"
+            case cutLinks = "cut-links"
+            /// The connection has ended before the load begins, so no message is inside it.
+            case peerReconnects = "peer-reconnects"
+        }
 
-        /// Whether a majority runs at all times.
+        /// False if the servers that stay are no majority. Servers that stop together must keep theirs.
         var keepsMajority = true
+        /// Whether a server stays that can take over the singletons.
+        var hasSuccessor = true
         var fault: Fault?
+
+        var mayLoseLease: Bool { !keepsMajority || fault == .slowDisks || fault == .cutLinks }
+    }
+
+    private struct Entry {
+        let kind: Kind
+        let server: NodeID
+        /// Whether it was accepted after the round's first stop had begun.
+        let isLate: Bool
     }
 
     private struct State {
         var round = Round()
         var lastNumber = 0
         /// The rest is about the current round.
-        var accepted: [Int: (kind: Kind, server: NodeID)] = [:]
+        var accepted: [Int: Entry] = [:]
         var attempts: [Int: Int] = [:]
         var errors: Set<Int> = []
         var deadLetters = 0
         var hasLostLease = false
+        var isStopping = false
         /// The actors whose hooks have yet to end. Nil for a process that has lost its lease, and so killed them.
         var owedHooks: [NodeID: [String]] = [:]
     }
@@ -45,6 +68,8 @@ final class Bookings: Sendable {
         state.withLock { $0 = State(round: round, lastNumber: $0.lastNumber, owedHooks: $0.owedHooks) }
     }
 
+    func recordStop() { state.withLock { $0.isStopping = true } }
+
     // MARK: From the program
 
     func nextNumber() -> Int {
@@ -55,7 +80,7 @@ final class Bookings: Sendable {
     }
 
     func accept(_ number: Int, _ kind: Kind, from server: NodeID) {
-        state.withLock { $0.accepted[number] = (kind, server) }
+        state.withLock { $0.accepted[number] = Entry(kind: kind, server: server, isLate: $0.isStopping) }
     }
 
     func recordAttempt(of number: Int) { state.withLock { $0.attempts[number, default: 0] += 1 } }
@@ -68,6 +93,7 @@ final class Bookings: Sendable {
 
     func recordLostLease(of server: NodeID) {
         state.withLock {
+            guard $0.round.mayLoseLease else { return }
             $0.hasLostLease = true
             $0.owedHooks[server] = nil
         }
@@ -94,16 +120,22 @@ final class Bookings: Sendable {
             let missing = state.accepted.filter { !booked.contains($0.key) }.sorted { $0.key < $1.key }
             let round = state.round
             let isWhole = round.keepsMajority && round.fault != .cutLinks
-            // An election on slow disks can outlast the leases. That kills singletons, and harms no durable actor.
-            let forbidden = missing.filter { isWhole && ($0.value.kind == .send || !state.hasLostLease) }
+            let forbidden = missing.filter { _, entry in
+                // An election on slow disks can outlast the leases. That kills singletons, and harms no durable actor.
+                guard isWhole, entry.kind == .send || !state.hasLostLease else { return false }
+                // The last instance of a singleton cannot wait for producers that never end.
+                return round.hasSuccessor || !entry.isLate || !entry.kind.needsSingleton
+            }
             if let (number, one) = forbidden.first(where: { $0.value.kind == .send }) ?? forbidden.first {
-                let condition = round.fault == nil ? "" : " on slow disks"
+                let condition = round.fault.map { " with \($0.rawValue)" } ?? ""
                 return
                     "\(forbidden.count) numbers are lost\(condition), such as the \(one.kind) \(number) of \(one.server)"
             }
             // Letters vanish with a broken connection, and with the handler of an instance that is killed.
             let losesLetters = round.fault == .cutLinks || state.hasLostLease
-            let silent = missing.count { !state.errors.contains($0.key) && ($0.value.kind != .letter || !losesLetters) }
+            let silent = missing.count {
+                !state.errors.contains($0.key) && !(losesLetters && $0.value.kind.needsSingleton)
+            }
             return silent > state.deadLetters
                 ? "\(silent) numbers are lost, with \(state.deadLetters) dead letters" : nil
         }

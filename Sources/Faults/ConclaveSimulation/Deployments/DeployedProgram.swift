@@ -1,4 +1,5 @@
 internal import Conclave
+internal import ConclaveActorSimulation
 internal import ConclaveCluster
 internal import RaftCore
 
@@ -6,12 +7,34 @@ internal import RaftCore
 /// actors, and tell the `Bookings` of each.
 struct DeployedProgram: Sendable {
     /// What a seed chooses for all servers.
-    struct Settings {
+    struct Settings: CustomStringConvertible {
+        /// The number of further singletons, which fail at each start. The others are then quick.
+        let brokenCount: Int
         /// The busy singleton's time for one message.
         let pace: Duration
         let mailbox: Mailbox
         /// The wait for jobs gives other messages time, and so can hide their loss.
         let hasJobs: Bool
+        /// Whether the busy singleton asks another one, the stock, for each message.
+        let asksStock: Bool
+        /// The time of the `stopping` hooks of these two. The stock needs half of it to start.
+        let saveTime: Duration
+
+        init(using random: inout SimulationRandom) {
+            brokenCount = Int.random(in: 0..<8, using: &random) == 0 ? 4 : 0
+            pace = brokenCount > 0 ? .zero : .milliseconds(10 * Int.random(in: 0...2, using: &random))
+            mailbox = Bool.random(using: &random) ? .unbounded : .bounded(8, overflow: .suspendSender)
+            hasJobs = Int.random(in: 0..<3, using: &random) > 0
+            asksStock = Bool.random(using: &random)
+            let isQuick = brokenCount > 0 || Bool.random(using: &random)
+            saveTime = isQuick ? quickSave : .seconds(Int.random(in: 2...4, using: &random))
+        }
+
+        var description: String {
+            let asks = asksStock ? " and asks the stock" : ""
+            return "a singleton that takes \(pace.milliseconds) ms\(asks), hooks of \(saveTime.milliseconds) ms, "
+                + "\(brokenCount) broken singletons, and \(hasJobs ? "jobs" : "no jobs")"
+        }
     }
 
     struct Journal: DurableBehavior {
@@ -19,6 +42,9 @@ struct DeployedProgram: Sendable {
 
         enum Message: Codable, Sendable {
             case book(Int, Reply<Done>?)
+            /// Sends the number to the busy singleton.
+            case tell(Int)
+            case confirm(Reply<Done>)
             /// Starts a job, which books the number.
             case start(Int)
             case ended(JobOutcome<Done>)
@@ -34,6 +60,8 @@ struct DeployedProgram: Sendable {
             case .book(let number, let reply):
                 numbers.append(number)
                 reply?()
+            case .tell(let number): try turn.send(Letter(number: number), toSingleton: "busy")
+            case .confirm(let reply): reply()
             case .start(let number): try turn.start(DeployedProgram.job, with: number)
             case .ended: break
             }
@@ -43,24 +71,88 @@ struct DeployedProgram: Sendable {
     /// Books each message, and one more number when it stops.
     private struct Clerk: AsyncBehavior {
         let desk: Desk
-        let role: String
-        let pace: Duration
+        let hook: Hook
+        var pace = Duration.zero
+        var stock: ActorRef<Reply<Done>>?
 
-        init(_ desk: Desk, _ role: String, pace: Duration = .zero) {
+        func receive(_ letter: consuming Letter, _ context: borrowing Context<Letter>) async {
+            let number = letter.number
+            do {
+                if desk.mayAsk { _ = try await stock?.ask(timeout: .seconds(30)) { $0 } }
+                await desk.book(number, after: pace)
+            } catch {
+                desk.bookings.recordError(about: number)
+            }
+        }
+
+        func stopping(_ reason: ExitReason, _ context: borrowing Context<Letter>) async { await hook.run() }
+    }
+
+    /// Is idle unless the busy singleton asks it.
+    private struct Stock: AsyncBehavior {
+        typealias Message = Reply<Done>
+
+        let desk: Desk
+        let saveTime: Duration
+        var hook: Hook?
+
+        // A start that is cancelled owes no hook.
+        mutating func started(_ context: borrowing Context<Message>) async throws {
+            try await desk.system.clock.sleep(for: saveTime / 2)
+            hook = Hook(desk, "stock", time: saveTime)
+        }
+
+        func receive(_ reply: consuming Message, _ context: borrowing Context<Message>) async { reply() }
+
+        func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) async { await hook?.run() }
+    }
+
+    /// Its mailbox is empty while its work is still open.
+    private struct Teller: Behavior {
+        enum Message: Codable, Sendable {
+            case bill(Int)
+            case answered(Int, isConfirmed: Bool)
+        }
+
+        let desk: Desk
+
+        func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+            switch message {
+            case .bill(let number):
+                context.ask(desk.journals, timeout: .seconds(30), { .to(Journal.key(of: number), .confirm($0)) }) {
+                    .answered(number, isConfirmed: (try? $0.get()) != nil)
+                }
+            case .answered(let number, true): desk.journals.send(.book(number, nil), to: Journal.key(of: number))
+            case .answered(let number, false): desk.bookings.recordError(about: number)
+            }
+        }
+    }
+
+    private struct Broken: Behavior {
+        struct Failure: Error {}
+
+        init() throws { throw Failure() }
+
+        func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
+    }
+
+    /// The `stopping` hook that an actor owes from now on. It books a number.
+    private struct Hook {
+        let desk: Desk
+        let role: String
+        let time: Duration
+
+        init(_ desk: Desk, _ role: String, time: Duration) {
             self.desk = desk
             self.role = role
-            self.pace = pace
+            self.time = time
             desk.bookings.expectHook(of: role, on: desk.server)
         }
 
-        func receive(_ letter: consuming Letter, _ context: borrowing Context<Letter>) async {
-            await desk.book(letter.number, after: pace)
-        }
-
-        func stopping(_ reason: ExitReason, _ context: borrowing Context<Letter>) async {
+        func run() async {
             let number = desk.bookings.nextNumber()
             desk.bookings.accept(number, .hook, from: desk.server)
-            await desk.book(number, after: .milliseconds(20))
+            await desk.book(number, after: time)
             desk.bookings.recordHook(of: role, on: desk.server)
         }
     }
@@ -71,12 +163,14 @@ struct DeployedProgram: Sendable {
         let journals: DurableRef<Journal>
         let bookings: Bookings
 
+        /// Under faults, an answer could take longer than a singleton or a hook may.
+        var mayAsk: Bool { bookings.round.fault == nil }
+
         func book(_ number: Int, after delay: Duration) async {
             let key = Journal.key(of: number)
             do {
                 if delay > .zero { try await system.clock.sleep(for: delay) }
-                // Under faults, an answer could take longer than a singleton or a hook may.
-                if number.isMultiple(of: 2), bookings.round.fault == nil {
+                if number.isMultiple(of: 2), mayAsk {
                     _ = try await journals.ask(key) { .book(number, $0) }
                 } else {
                     try await journals.sendWhenRoom(.to(key, .book(number, nil)))
@@ -91,9 +185,13 @@ struct DeployedProgram: Sendable {
 
     private static let job = JobKind("booking", input: Int.self, outcome: Journal.Message.ended)
 
+    private static let quickSave = Duration.milliseconds(20)
+
     private let desk: Desk
     private let hasJobs: Bool
     private let busy: ActorRef<Letter>
+    private let teller: ActorRef<Teller.Message>
+    private let broken: [ActorRef<Int>]
 
     init(_ cluster: ActorCluster, _ settings: Settings, _ bookings: Bookings) async throws {
         let server = cluster.id
@@ -103,7 +201,8 @@ struct DeployedProgram: Sendable {
             guard case .deadLetter(let letter) = event else { return }
             // A server no longer knows the type of an actor that has ended.
             let types: [Any.Type] = [
-                Letter.self, Journal.Message.self, KeyedMessage<String, Journal.Message>.self, Any.self,
+                Letter.self, Teller.Message.self, Journal.Message.self, KeyedMessage<String, Journal.Message>.self,
+                Any.self,
             ]
             if types.contains(where: { $0 == letter.messageType }) { bookings.recordDeadLetter() }
         }
@@ -120,10 +219,17 @@ struct DeployedProgram: Sendable {
         // A shutdown stops the younger of these two first.
         let hasOlderJobs = server.rawValue.isMultiple(of: 2)
         if hasJobs, hasOlderJobs { try Self.runJobs(on: cluster, desk) }
-        busy = try cluster.singleton("busy", options: options) { _ in Clerk(desk, "singleton", pace: settings.pace) }
-        _ = try cluster.singleton("idle") { _ in Clerk(desk, "idle singleton") }
+        let stock = try cluster.singleton("stock") { _ in Stock(desk: desk, saveTime: settings.saveTime) }
+        busy = try cluster.singleton("busy", options: options) { _ in
+            let hook = Hook(desk, "singleton", time: settings.saveTime)
+            return Clerk(desk: desk, hook: hook, pace: settings.pace, stock: settings.asksStock ? stock : nil)
+        }
+        teller = try cluster.singleton("teller") { _ in Teller(desk: desk) }
+        broken = try (0..<settings.brokenCount).map { try cluster.singleton("broken-\($0)") { _ in try Broken() } }
         if hasJobs, !hasOlderJobs { try Self.runJobs(on: cluster, desk) }
-        let named = try cluster.system.spawn { Clerk(desk, "named actor") }
+        let named = try cluster.system.spawn {
+            Clerk(desk: desk, hook: Hook(desk, "named actor", time: Self.quickSave))
+        }
         try await cluster.register(named, as: "clerk-\(server)", timeout: .seconds(600))
     }
 
@@ -141,14 +247,19 @@ struct DeployedProgram: Sendable {
         }
     }
 
+    /// These messages cannot arrive, and must not hold a stop for long.
+    func sendToBrokenSingletons() { for singleton in broken { singleton.send(0) } }
+
     /// Returns false if the server refuses the message, because it stops.
     func produce(_ kind: Bookings.Kind) async -> Bool {
-        let kind = kind == .job && !hasJobs ? .send : kind
+        let kind = kind == .job && !hasJobs || kind == .bill && !desk.mayAsk ? .send : kind
         let number = desk.bookings.nextNumber()
         let key = Journal.key(of: number)
         do {
             switch kind {
             case .letter: try await busy.sendWhenRoom(Letter(number: number))
+            case .notice: try await desk.journals.sendWhenRoom(.to(key, .tell(number)))
+            case .bill: try await teller.sendWhenRoom(.bill(number))
             case .job: try await desk.journals.sendWhenRoom(.to(key, .start(number)))
             case .send, .hook: try await desk.journals.sendWhenRoom(.to(key, .book(number, nil)))
             }

@@ -1,12 +1,13 @@
 internal import Conclave
 internal import ConclaveActorSimulation
 internal import ConclaveCluster
+internal import ConclaveRaft
 internal import RaftCore
 
 /// A run without a plan: operators stop all servers gracefully and restart them, again and again.
 ///
-/// They stop them one after another or all at once, mostly under load, and also on slow disks and across cut links.
-/// Each stop must end in time and run its hooks. `Bookings` checks the messages.
+/// They stop them one after another or all at once, mostly under load. They also do so on slow disks, across cut links,
+/// and while a peer reconnects. Each stop must end in time and run its hooks. `Bookings` checks the messages.
 struct Deployments: Sendable {
     private enum Call: String, CaseIterable {
         case stop, shutdown
@@ -15,6 +16,7 @@ struct Deployments: Sendable {
 
     private let simulation: Simulation
     private let options: RaftRunOptions
+    private let settings: DeployedProgram.Settings
     private let servers: SimulatedActorCluster<DeployedProgram>
     private let bookings = Bookings()
     private var random: SimulationRandom
@@ -28,11 +30,8 @@ struct Deployments: Sendable {
         self.simulation = simulation
         self.options = options
         var random = simulation.makeRandom()
-        let settings = DeployedProgram.Settings(
-            pace: .milliseconds(10 * Int.random(in: 0...2, using: &random)),
-            mailbox: Bool.random(using: &random) ? .unbounded : .bounded(8, overflow: .suspendSender),
-            hasJobs: Int.random(in: 0..<3, using: &random) > 0
-        )
+        let settings = DeployedProgram.Settings(using: &random)
+        self.settings = settings
         self.random = random
         servers = try SimulatedActorCluster(simulation, servers: options.nodes) { [bookings] in
             try await DeployedProgram($0, settings, bookings)
@@ -44,6 +43,7 @@ struct Deployments: Sendable {
     /// The trace of a failure is the story.
     func run() throws(RaftRunFailure) -> RaftRunReport {
         if options.tellsStory || options.traceCapacity > 0 { story.begin() }
+        story.tell("the program has \(settings)")
         defer {
             // The running actors refer to the simulation.
             for id in servers.servers { servers.kill(id) }
@@ -82,13 +82,17 @@ struct Deployments: Sendable {
     // MARK: Operators
 
     private mutating func deploy() async throws {
-        let isRolling = !oneIn(4)
-        let fault = oneIn(2) ? pick(Bookings.Round.Fault.allCases) : nil
+        let faults = Bookings.Round.Fault.allCases.filter { $0 != .peerReconnects || options.nodes > 2 }
+        let fault = oneIn(2) ? pick(faults) : nil
+        let isRolling = fault == .peerReconnects || !oneIn(3)
         hasLoad = !oneIn(8)
         let names = [isRolling ? "one-after-another" : "all-at-once", fault?.rawValue, hasLoad ? nil : "without-load"]
         for case let name? in names { record(name) }
-        bookings.begin(Bookings.Round(keepsMajority: isRolling && options.nodes > 2, fault: fault))
-        let ids = servers.servers.shuffled(using: &random)
+        let hasSuccessor = isRolling && options.nodes > 1
+        let keepsMajority = !hasSuccessor || options.nodes > 2
+        bookings.begin(Bookings.Round(keepsMajority: keepsMajority, hasSuccessor: hasSuccessor, fault: fault))
+        let ids =
+            try await fault == .peerReconnects ? [disconnectBusySingleton()] : servers.servers.shuffled(using: &random)
         if fault == .slowDisks {
             let time = Duration.milliseconds(pick([50, 200, 500, 900]))
             story.tell("> each sync takes \(time.milliseconds) ms")
@@ -120,8 +124,15 @@ struct Deployments: Sendable {
             switch bookings.round.fault {
             case .cutLinks: await cutLinks(of: group[0])
             case .slowDisks: if oneIn(2) { stallDisks() }
-            case nil: break
+            case .peerReconnects:
+                producers.addTask { [self, delay = (.zero ... .seconds(1)).draw(&random)] in
+                    await simulation.sleep(for: delay)
+                    story.tell("> the link returns")
+                    servers.heal()
+                }
+            case nil: for program in group.compactMap(servers.program) { program.sendToBrokenSingletons() }
             }
+            bookings.recordStop()
             try await withThrowingTaskGroup(of: Void.self) { stops in
                 for id in group {
                     let call = pick(Call.allCases)
@@ -151,6 +162,31 @@ struct Deployments: Sendable {
         if oneIn(2) { await pause(upTo: .seconds(5)) }
     }
 
+    /// Returns the singleton's server, once it and a peer have lost each other. A third one leads, so no lease ends.
+    private mutating func disconnectBusySingleton() async throws -> NodeID {
+        let singletons = servers.cluster(on: servers.servers[0])?.status.singletons
+        guard let host = singletons?.first(where: { $0.name == "busy" })?.server else {
+            throw Unsettled(description: "no server runs the busy singleton")
+        }
+        let others = servers.servers.filter { $0 != host }.shuffled(using: &random)
+        let peer = others[0]
+        let leader = others[1]
+        try await wait(upTo: options.settlingBound) { [servers] in
+            if servers.servers.allSatisfy({ servers.cluster(on: $0)?.status.leader == leader }) { return nil }
+            servers.server(leader)?.administrate(.transferLeadership(to: leader), AdminCompletion { _ in })
+            return Unsettled(description: "\(leader) has not become the leader")
+        }
+        story.tell("> the link between server-\(host.rawValue) and server-\(peer.rawValue) is cut")
+        let directions = [(host, peer), (peer, host)]
+        for (from, to) in directions { servers.cut(from: from, to: to) }
+        try await wait(upTo: options.settlingBound) {
+            directions.first { from, to in
+                servers.cluster(on: from)?.status.members.contains { $0.id == to && $0.isConnected } == true
+            }.map { Unsettled(description: "\($0) has not noticed that its link to \($1) is cut") }
+        }
+        return host
+    }
+
     private func stop(_ id: NodeID, with call: Call) async throws {
         guard let cluster = servers.cluster(on: id) else { throw Unsettled(description: "\(id) has ended by itself") }
         let start = simulation.time
@@ -170,8 +206,9 @@ struct Deployments: Sendable {
     /// Only a message that cannot be delivered may hold a stop for the 30 s of a stall.
     private func longestTime(of call: Call) -> Duration {
         let round = bookings.round
-        let mayStall = round.fault == .cutLinks || !round.keepsMajority && options.nodes > 1
-        guard mayStall else { return .seconds(25) }
+        guard round.fault == .cutLinks || !round.keepsMajority else {
+            return .seconds(settings.brokenCount > 0 && round.fault == nil ? 15 : 25)
+        }
         return call == .stop ? .seconds(75) : ActorSystem.shutdownTime
     }
 
@@ -183,8 +220,15 @@ struct Deployments: Sendable {
         let burst = Int.random(in: 0...30, using: &random)
         let gap = Duration.milliseconds([4, 20, 100][Int.random(in: 0..<3, using: &random)])
         for count in 0..<burst + 120 where !Task.isCancelled {
-            let share = Int.random(in: 0..<20, using: &random)
-            guard await program.produce(share == 0 ? .job : share < 10 ? .letter : .send) else { return }
+            let kind: Bookings.Kind =
+                switch Int.random(in: 0..<20, using: &random) {
+                case 0: .job
+                case 1...6: .letter
+                case 7...9: .notice
+                case 10...11: .bill
+                default: .send
+                }
+            guard await program.produce(kind) else { return }
             let longest = count < burst + 60 ? gap : .milliseconds(300)
             if count >= burst { await simulation.sleep(for: (.zero...longest).draw(&random)) }
         }

@@ -35,4 +35,20 @@ import Testing
             #expect((bookings.loss(among: []) == nil) != keepsMajority)
         }
     }
+
+    @Test("if all servers stop, the checker excuses only a reported late message for a singleton")
+    func checkerOfLastStop() {
+        let bookings = Bookings()
+        for kind in [Bookings.Kind.send, .hook, .letter, .notice, .bill] {
+            for isLate in [false, true] {
+                bookings.begin(Bookings.Round(hasSuccessor: false))
+                if isLate { bookings.recordStop() }
+                bookings.accept(1, kind, from: NodeID(1))
+                bookings.recordLostLease(of: NodeID(1))
+                #expect(bookings.loss(among: []) != nil)
+                bookings.recordDeadLetter()
+                #expect((bookings.loss(among: []) == nil) == (isLate && kind != .send && kind != .hook))
+            }
+        }
+    }
 }
