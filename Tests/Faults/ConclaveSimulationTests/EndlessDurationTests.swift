@@ -18,6 +18,12 @@ private struct Counting: Behavior {
     }
 }
 
+private struct Endless: AsyncBehavior {
+    func receive(_ message: consuming Int, _ context: borrowing Context<Int>) async throws {
+        try await context.system.clock.sleep(for: endless)
+    }
+}
+
 private struct Sum: CodableStateMachine {
     var total = 0
 
@@ -40,6 +46,24 @@ struct EndlessDurationTests {
         for delay in delays { actor.send(delay) }
         try simulation.settle()
         return (machine, { simulation.state(of: actor, as: Counting.self)?.count })
+    }
+
+    @Test("a run ends although a handler is endless, whether or not its actor is stopped", arguments: 0..<3)
+    func endlessHandler(way: Int) throws {
+        try Simulation.explore(seeds: 3) { simulation in
+            simulation.allowFailures()
+            let system = try simulation.machine("one") { _ in }.system
+            let actor = try system.spawn { Endless() }
+            actor.send(0)
+            try simulation.advance(by: .seconds(1))
+            if way == 0 { return }
+            let start = simulation.time
+            try simulation.run {
+                if way == 1 { actor.stop() } else { await system.shutdown() }
+                _ = try await actor.terminated()
+            }
+            #expect(simulation.time - start >= .seconds(5))
+        }
     }
 
     @Test("an endless deadline is no limit")
