@@ -92,6 +92,7 @@ import Foundation
         case ("offer-clerk", 0): try mail.offerClerk()
         case ("offer-idle", 0): try mail.offerIdleSingleton()
         case ("send-mail", 0): try mail.startSending()
+        case ("send-backlog", 1): try await mail.sendToClerk(count: numbers[0])
         case ("ping-idle", 0): try await mail.startPings()
         case ("finish-mail", 0): return try await mail.finish()
         case ("mail-total", 0): return try await mail.total()

@@ -104,6 +104,16 @@ final class MailLoad: Sendable {
         }
     }
 
+    /// Gives the singleton a backlog.
+    func sendToClerk(count: Int) async throws {
+        let clerk = try cluster.singleton("clerk", of: Int.self)
+        for _ in 0..<count {
+            let number = Self.newNumber()
+            try await clerk.sendWhenRoom(number)
+            journal.note("accepted \(number)")
+        }
+    }
+
     /// Asks the idle singleton until `finish`, which returns the longest time for an answer.
     func startPings() async throws {
         let idle = try cluster.singleton("idle", of: Reply<Done>.self)
