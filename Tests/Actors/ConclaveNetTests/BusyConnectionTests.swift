@@ -10,7 +10,7 @@ private final class Tally: Sendable {
 
     /// Each item of system mail posts the next one.
     func flood(_ actor: ActorHandle) {
-        actor.reportMailPosition { [self] _ in
+        actor.postSystemMail { [self] in
             counts.withLock { $0.systemMail += 1 }
             let least = counts.withLock { min($0.bytes, $0.messages, $0.systemMail) }
             if least < 20 { flood(actor) } else { isDone.add(true) }

@@ -5,6 +5,6 @@ extension ActorCell {
     ///
     /// - Parameter goesOn: runs with the actor's scheduling right.
     func floodWithSystemMail(while goesOn: @escaping @Sendable () -> Bool) {
-        header.post(.locate { _ in if goesOn() { self.floodWithSystemMail(while: goesOn) } })
+        header.post(.call { if goesOn() { self.floodWithSystemMail(while: goesOn) } })
     }
 }

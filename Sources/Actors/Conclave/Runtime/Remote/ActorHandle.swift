@@ -80,10 +80,8 @@ package struct ActorHandle: Hashable, Sendable {
         cell.resolved.deliver(signal, isLast: isLast && cell.resolved.countEndOfMail())
     }
 
-    /// Lets a local actor report where it is in its mailbox. It does not while a handler holds its thread.
-    ///
-    /// Until the actor reaches an earlier marker, two positions differ exactly if it has received mail between them.
-    package func reportMailPosition(to report: @escaping @Sendable (UInt) -> Void) { cell.header.post(.locate(report)) }
+    /// Calls `body` when a local actor reads its system mail. For tests.
+    package func postSystemMail(_ body: @escaping @Sendable () -> Void) { cell.header.post(.call(body)) }
 
     /// Calls `ended` on the thread where the actor ends, after the actor's last send. Returns a closure that cancels.
     @discardableResult

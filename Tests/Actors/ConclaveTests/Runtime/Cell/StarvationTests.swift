@@ -79,7 +79,7 @@ import Testing
         @Sendable func send(_ count: Int) {
             let step = Step {
                 journal.note("message")
-                actor.cell.header.post(.locate { _ in })
+                actor.cell.header.post(.call {})
                 if count > 1 { send(count - 1) }
             }
             actor.send(step)
@@ -149,7 +149,7 @@ import Testing
         let actor = try kind.spawn(in: world, journal)
         actor.send(Step {})
         actor.cell.floodWithSystemMail {
-            actor.cell.header.post(.locate { _ in journal.note("system") })
+            actor.cell.header.post(.call { journal.note("system") })
             // These displace the first message from a bounded mailbox.
             for _ in 0..<3 { actor.send(Step { journal.note("message") }) }
             return false
