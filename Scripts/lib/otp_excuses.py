@@ -91,6 +91,18 @@ def overtakes_exit(found: Mismatch) -> bool:
     return False
 
 
+def overtakes_stop(found: Mismatch) -> bool:
+    """Linked children of a dynamic supervisor stop together, and the failure of one has overtaken the other's stop."""
+    links = found.scenario.pairs("link")
+    partners = [found.scenario.node(one) for pair in links for one, other in (pair, pair[::-1])
+                if other == found.subject.name]
+    has_failed = any(one.parent == found.subject.parent and "failed" in found.own["reasons", one.name]
+                     for one in partners)
+    key = ("reasons", found.subject.name)
+    return (found.kind == "reasons" and found.subject.parent.startswith("d") and has_failed
+            and found.own[key] == ("failed",) and all(other[key] == ("shutdown",) for other in found.theirs))
+
+
 def interrupts_restart(found: Mismatch) -> bool:
     """Through a link, a supervisor was stopped during its group's restart, and has started fewer children."""
     scenario = found.scenario
@@ -131,6 +143,7 @@ EXCUSES: dict[str, Callable[[Mismatch], bool]] = {
     "LINK_AWAITS_RESTART": awaits_restart,
     "KILL_TAKES_DESCENDANTS": kills_one_by_one,
     "EXIT_WAITS_IN_MAILBOX": overtakes_exit,
+    "FAILURE_OVERTAKES_STOP": overtakes_stop,
     "STOP_INTERRUPTS_GROUP_RESTART": interrupts_restart,
     "STOPPING_ALWAYS_RUNS": ends_later,
 }

@@ -14,7 +14,8 @@ class Mistranslation:
     changes: str = ""
 
     def __call__(self, scenario: Scenario) -> Scenario:
-        nodes = [replace(node, settings=node.settings | {self.changes or self.key: self.values[node.settings[self.key]]})
+        changed = self.changes or self.key
+        nodes = [replace(node, settings=node.settings | {changed: self.values[node.settings[self.key]]})
                  if node.settings.get(self.key) in self.values else node for node in scenario.nodes]
         return Scenario(nodes, scenario.events)
 

@@ -145,7 +145,7 @@ extension Program {
     /// Whether the shutdown lets the member receive the mail that waits.
     func finishesMail(of index: Int) -> Bool {
         let member = members[index]
-        if finishesMail || member.kind == .agent || member.kind == .pool { return true }
+        if finishesMail || member.kind == .pool { return true }
         return member.options.onStop == .finishHandler || member.options.stopsAfterMail
     }
 
