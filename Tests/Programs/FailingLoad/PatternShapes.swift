@@ -10,7 +10,7 @@ extension Shape {
     private static func ofKeys(_ name: String, _ keys: Int) -> [Shape] {
         ofTarget(name) { trial in
             let actors = try trial.system.spawn(options: Trial.cancelling) {
-                KeyedActors(options: Trial.restarting, idleTime: patience) { (_: String) in Faulty() }
+                KeyedActors(idleTime: patience, options: Trial.restarting) { (_: String) in Faulty() }
             }
             return Target(actors, keys: keys) { actors.stop() }
         }
