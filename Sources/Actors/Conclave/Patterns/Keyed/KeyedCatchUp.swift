@@ -150,25 +150,3 @@ private final class KeyedRound: TimerEntry, @unchecked Sendable {
         }
     }
 }
-
-extension ActorCell {
-    /// Whether this is a `KeyedActors`.
-    var keepsKeys: Bool { header.pointee.keyedRole == .parent }
-
-    /// Returns true if `end` will arrive again. A parent that restarts with its mail loses nothing that keys send.
-    func letsKeysCatchUp(before end: EndOfMail) -> Bool {
-        guard end.isLast, !incarnation.pointee.isClosed else { return false }
-        return (header.pointee.runtime as? any KeepingBehavior.Type)?.postpones(end, in: self) == true
-    }
-
-    /// Whether a message from the calling code would follow the end of this actor's mail.
-    var refusesCaller: Bool { isMailEnding && !(keepsKeys && isCalledByDescendant && !isEndingChildren) }
-
-    /// Whether the sender must refuse its message itself, because the mailbox stays open for the keys.
-    var refusesOutsider: Bool { isMailEnding && keepsKeys && !isEndingChildren && !isCalledByDescendant }
-
-    private var isCalledByDescendant: Bool {
-        guard let caller = ActorCell.caller else { return false }
-        return sequence(first: caller, next: \.parent).contains { $0 === self }
-    }
-}

@@ -1,8 +1,8 @@
 // A stop that lets the actor finish its work. The actor stays in the phase `running` meanwhile.
 //
-// It receives its mail up to an `EndOfMail`. Then its mailbox is *closed*: it receives only signals, such as the results
-// of its asks, and runs `batchEnded` after each. When no result is open, it begins to end. An actor without any work
-// skips all this. `StopLimit.swift` has the time limits.
+// It receives its mail up to an `EndOfMail`. Then its mailbox is *closed*: it receives only signals, such as the
+// results of its asks, and runs `batchEnded` after each. When no result is open, it begins to end. An actor without any
+// work skips all this. `StopLimit.swift` has the time limits.
 
 internal import Synchronization
 

@@ -57,7 +57,8 @@ import Testing
     func overdue(byParent: Bool) async throws {
         let options = SpawnOptions(shutdown: .timeout(.seconds(1)))
         let actor = try system.spawn(options: options) { AsyncPuppet(journal) }
-        let (gate, begun) = (AsyncGate(), Journal<Void>())
+        let gate = AsyncGate()
+        let begun = Journal<Void>()
         actor.act { _ in
             begun.note(())
             await gate.wait()
