@@ -52,6 +52,8 @@ final class GracefulStop: Sendable {
         async let stayed: Void = stayForPeers()
         await leave()
         await stayed
+        // A further peer may have begun to stop meanwhile.
+        if peers.isAnyKnown { await stayForPeers() }
         await limit.wait(in: .membership, patience: local.times.lease) { await self.take(.passLeadership) }
     }
 
