@@ -99,7 +99,7 @@ private struct Depths: StateMachine {
         #expect(client.outcomes == ["7: 70", "2: 20"])
     }
 
-    @Test("a stop sends no request that still waits, so its caller knows that it is not done")
+    @Test("a stop sends no request that still waits, so that one fails with NotDone")
     func stopBeforeMail() throws {
         let client = try SteppedClient()
         client.submit("first")

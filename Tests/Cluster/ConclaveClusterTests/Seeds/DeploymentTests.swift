@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    @Test("if all servers stop, the checker excuses only a reported late message for a singleton")
+    @Test("if all servers stop, only a late message for a singleton may be lost")
     func checkerOfLastStop() {
         let bookings = Bookings()
         for kind in [Bookings.Kind.send, .hook, .letter, .notice, .bill] {
