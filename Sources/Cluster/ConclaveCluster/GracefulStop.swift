@@ -57,8 +57,14 @@ final class GracefulStop: Sendable {
         await limit.wait(in: .membership, patience: local.times.lease) { await self.take(.passLeadership) }
     }
 
+    /// Lets the singletons finish their mail while the actors that the program has spawned before them still run.
+    func finishSingletonsMail() async {
+        await runUntilFed()
+        await routers.finishBacklogs()
+    }
+
     /// Runs the stop up to the point at which the singletons have taken the messages in their routers. Closes nothing.
-    func runUntilFed() async {
+    private func runUntilFed() async {
         enter(.feeding)
         limit.begin(.program)
         if !parts.localStatus.isStopped {

@@ -45,6 +45,16 @@ import Testing
         gate.open()
     }
 
+    @Test("run throws if a stopping hook does", .proves("stop-17"))
+    func failedSave() async throws {
+        struct Saver: Behavior {
+            func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
+            func stopping(_ reason: ExitReason, _ context: borrowing Context<Int>) throws { throw Planned() }
+        }
+        try system.spawn { Saver() }
+        #expect(try await lossOfShutdown() == [0, 1])
+    }
+
     @Test("run throws if messages stay in a stash", .proves("stop-17"))
     func stash() async throws {
         try system.spawn { Puppet() }.act { try $0.stash(.note("never")) }

@@ -1,6 +1,7 @@
 // Examples of Sources/Manual/Actors/*.md
 
 import Conclave
+import Foundation
 import Testing
 
 enum HostingArticle {
@@ -16,8 +17,13 @@ enum HostingArticle {
     }
 
     /// Only compiled, because it would take the signals of the tests' process.
-    static func serve(_ system: ActorSystem) async throws {
-        try await system.run(untilSignal: true)
+    static func serve(_ system: ActorSystem) async {
+        do {
+            try await system.run(untilSignal: true)
+        } catch {
+            print(error)
+            exit(1)
+        }
     }
 
     static func run() async throws {

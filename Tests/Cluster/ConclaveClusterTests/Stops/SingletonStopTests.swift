@@ -69,6 +69,20 @@ import Testing
         #expect(world.tally["handled"] == 100 && world.tally["saved"] == 1)
     }
 
+    @Test("in a shutdown, a singleton's backlog can use an actor that is younger than the cluster", arguments: [1, 3])
+    func helper(servers: Int) throws {
+        let world = try World(servers) { cluster, tally in
+            let mailer = try cluster.system.spawn { Asker(tally: tally) { _ in } }
+            let orders = try cluster.singleton("orders") { _ in
+                Worker(tally: tally, pace: .milliseconds(10), each: { _ in mailer.send(-1) })
+            }
+            return World.Program(workers: [orders])
+        }
+        world[1].send(100)
+        try world.end(.shutdown)
+        #expect(world.tally["answered"] == 100)
+    }
+
     @Test(
         "a singleton moves although routers wait for room in one that asks it",
         .proves("unique-12"),

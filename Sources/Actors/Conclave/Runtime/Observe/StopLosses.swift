@@ -31,6 +31,8 @@ extension ActorCell {
         guard system.shutdownPlan != nil, !header.pointee.runtime.isSupervisor, !isKilledByChoice,
             lineage.first(where: { $0.markedOrigin != .parent })?.markedOrigin != .library
         else { return }
+        // A pool's worker has no hook, and is killed for its job.
+        if parent?.endOfQueue != nil { return system.recordLoss(messages: 1, of: path) }
         system.recordLoss(hooks: 1, of: path)
     }
 

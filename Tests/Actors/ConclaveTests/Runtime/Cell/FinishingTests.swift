@@ -148,6 +148,19 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("results that keep arriving get more time", .proves("stop-19"))
+    func progress() async throws {
+        let actor = try spawn()
+        for _ in 0..<3 { actor.act(try asking()) }
+        actor.stop()
+        for index in 0..<3 {
+            run(seconds: 4)
+            answer(index)
+        }
+        #expect(journal.entries == ["answered", "answered", "answered", "shutdown"])
+        await world.shutdown()
+    }
+
     @Test("what a result unstashes is received before the end", .proves("stop-19"), arguments: mailboxes)
     func stash(_ mailbox: Mailbox) async throws {
         let actor = try spawn(SpawnOptions(mailbox: mailbox))
