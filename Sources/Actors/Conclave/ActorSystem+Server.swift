@@ -14,7 +14,9 @@ extension ActorSystem {
     package var serverFailure: (any Error)? { serverState.withLock { $0.failure } }
 
     /// Forgets the failure of an earlier server, unless that already ends `run`.
-    package func serverStarted() { serverState.withLock { if !$0.isRunAsService { $0.failure = nil } } }
+    package func serverStarted() {
+        serverState.withLock { if !$0.isRunAsService, !($0.failure is SupervisionError) { $0.failure = nil } }
+    }
 
     /// Keeps the first error. Does nothing during a shutdown, which may kill the server.
     package func serverFailed(_ error: any Error) {

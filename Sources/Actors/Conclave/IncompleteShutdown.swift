@@ -1,6 +1,6 @@
 /// What `ActorSystem.run` throws if the shutdown has lost accepted messages or `stopping` hooks.
 ///
-/// What the program has chosen to lose, with `OnStop.cancelHandler` or `Shutdown.brutalKill`, does not count.
+/// What the program has chosen to lose, with `OnStop.cancelHandler` or a kill, does not count.
 public struct IncompleteShutdown: Error, Hashable, CustomStringConvertible {
     /// How many messages were dropped that had arrived before their actor was told to stop.
     public private(set) var droppedMessages = 0

@@ -55,6 +55,30 @@ import Testing
         #expect(try await lossOfShutdown() == [0, 1])
     }
 
+    @Test("run does not throw for an actor that the program has killed", .proves("stop-17"))
+    func killedByProgram() async throws {
+        let call = HungCall()
+        let actor = try system.spawn { Puppet() }
+        actor.act { _ in
+            journal.note("hangs")
+            call()
+        }
+        _ = await journal.first(1)
+        actor.kill()
+        #expect(try await lossOfShutdown() == nil)
+        _ = await call.release()
+    }
+
+    @Test("run counts the running and waiting jobs that a pool gives up", .proves("stop-17"))
+    func pool() async throws {
+        let options = PoolOptions(shutdown: .timeout(.milliseconds(300)))
+        let submitter = try system.spawn(options: .cancelling) { Puppet() }
+        let pool = try WorkerPool(workers: 1, in: system, options: options) { (_: Int) in try await untilCancelled() }
+        submitter.act { for job in 0..<3 { $0.submit(job, to: pool, timeout: .seconds(60)) { _ in .note("") } } }
+        try await submitter.settle()
+        #expect(try await lossOfShutdown() == [3, 0])
+    }
+
     @Test("run throws if messages stay in a stash", .proves("stop-17"))
     func stash() async throws {
         try system.spawn { Puppet() }.act { try $0.stash(.note("never")) }

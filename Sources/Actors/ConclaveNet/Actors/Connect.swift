@@ -71,7 +71,9 @@ extension Context {
         outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
         makeActor: @escaping @Sendable (Connection) throws -> Connecting
     ) throws -> ActorRef<Connecting.Message> {
-        try spawn { try makeActor(Connecting.connect(to: address, outputLimitBytes)) }
+        try spawn(options: SpawnOptions(restart: .temporary)) {
+            try makeActor(Connecting.connect(to: address, outputLimitBytes))
+        }
     }
 
     /// Starts a child that connects to `host`, and connects again at each restart.

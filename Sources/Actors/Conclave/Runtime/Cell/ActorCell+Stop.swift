@@ -88,6 +88,7 @@ extension ActorCell {
             closeMailbox()
             limitHandlers(since: since)
         case .hurried(let cutoff):
+            ensureSideTable().wasHurried.store(true, ordering: .relaxed)
             if life.phase == .starting || isAtRest { return take(life.receiveExit(.shutdown)) }
             withSideTable { $0.stop.limit.cutoff = min($0.stop.limit.cutoff, cutoff) }
             closeMailbox()
@@ -121,7 +122,7 @@ extension ActorCell {
             return false
         }
         // The restart that an earlier stop has asked for is off, so this incarnation gets the mail behind that stop.
-        if incarnation.pointee.isClosed, !life.isPastMail {
+        if incarnation.pointee.isClosed, !life.isPastMail, life.endReason == nil {
             reopenMailbox()
             sideTable?.stop.limit.results = nil
             sideTable?.stop.skipsResults = false
@@ -251,6 +252,7 @@ extension ActorCell {
         sideTable.stop.isOverdue = false
         sideTable.ending.hasEndedStop = false
         sideTable.isDown.store(false, ordering: .relaxed)
+        sideTable.wasKilledByProgram.store(false, ordering: .relaxed)
     }
 }
 

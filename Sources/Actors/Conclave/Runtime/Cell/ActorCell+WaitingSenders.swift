@@ -31,7 +31,11 @@ extension ActorCell {
 
     private func waitForRoom(_ message: Transferred<NodePointer>) async throws {
         let waiter = CapacityWaiter(message.value)
-        defer { recordEndOfWait() }
+        recordAwaited(UInt(bitPattern: header))
+        defer {
+            recordAwaited(0)
+            recordEndOfWait()
+        }
         try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { continuation in
                 waiter.continuation = continuation
@@ -41,6 +45,10 @@ extension ActorCell {
             if withdraw(waiter) { waiter.resume(throwing: CancellationError()) }
         }
     }
+
+    /// Never inlined: the task may have resumed on another thread.
+    @inline(never)
+    private func recordAwaited(_ actor: UInt) { ThreadState.current.recordAwaited(actor) }
 
     /// Adds the waiter's message to the bounded mailbox, at once or when there is free space, and then resumes the
     /// waiter.

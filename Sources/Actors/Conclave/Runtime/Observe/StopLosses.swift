@@ -20,10 +20,12 @@ extension ActorSystem {
 extension ActorCell {
     private var lineage: some Sequence<ActorCell> { sequence(first: self, next: \.parent) }
 
-    /// Whether the option `brutalKill`, of this actor or of an ancestor, has ended it.
+    /// Whether `ActorRef.kill` or the option `brutalKill`, of this actor or of an ancestor, has ended it.
     var isKilledByChoice: Bool {
         guard case .killed = life.endReason else { return false }
-        return lineage.contains { $0.shutdown == .brutalKill }
+        return lineage.contains {
+            $0.shutdown == .brutalKill || $0.sideTable?.wasKilledByProgram.load(ordering: .relaxed) == true
+        }
     }
 
     /// The actor ends without `stopping`, or in the middle of it.

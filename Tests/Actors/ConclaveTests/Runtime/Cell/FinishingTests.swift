@@ -292,6 +292,53 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("an open ask or a wait for room does not delay a failed parent", .proves("stop-20"), arguments: 0..<3)
+    func needsFailedParent(way: Int) async throws {
+        let parent = try spawn(SpawnOptions(restart: .permanent, mailbox: .bounded(1, overflow: .suspendSender)))
+        parent.act { context in
+            if way < 2 {
+                let child = try context.spawn { Puppet() }
+                child.act { $0.ask(parent, holdingMailbox: way == 1, { .count($0) }, { _ in .note("answered") }) }
+            } else {
+                try context.spawn { AsyncPuppet() }.act { _ in
+                    for _ in 0..<2 { try await parent.sendWhenRoom(.act { _ in }) }
+                }
+            }
+            throw Planned()
+        }
+        run(seconds: 0.5)
+        #expect(world.system.counts.restarts == 1)
+        await world.shutdown()
+    }
+
+    @Test(
+        "late mail neither displaces accepted mail nor fails the actor",
+        arguments: [Mailbox.Overflow.dropOldest, .fail]
+    )
+    func overflow(_ rule: Mailbox.Overflow) async throws {
+        let actor = try spawn(SpawnOptions(mailbox: .bounded(1, overflow: rule)))
+        actor.send(.note("accepted"))
+        actor.stop()
+        actor.send(.note("late"))
+        world.settle()
+        #expect(journal.entries == ["accepted", "shutdown"])
+        await world.shutdown()
+    }
+
+    @Test("context.stop still flushes if the parent's stop arrives in its handler", .proves("shape-9"))
+    func flushBesideOrder() async throws {
+        let actor = try world.system.spawn { AsyncPuppet(journal) }
+        actor.act { context in
+            context.stop()
+            try await context.sleep(for: .seconds(1))
+        }
+        world.settle()
+        world.system.stop(actor)
+        run(seconds: 1)
+        #expect(journal.entries == ["batch", "normal"])
+        await world.shutdown()
+    }
+
     @Test("a parent that stops its children refuses their asks at once", .proves("stop-19"), arguments: mailboxes)
     func askOfParent(_ mailbox: Mailbox) async throws {
         let parent = try spawn(SpawnOptions(mailbox: mailbox))
