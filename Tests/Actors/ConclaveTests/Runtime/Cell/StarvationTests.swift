@@ -127,7 +127,7 @@ import Testing
     // MARK: What keeps its priority
 
     @Test(
-        "a stop during other system mail overtakes messages",
+        "a fast stop during other system mail overtakes messages",
         .proves("mail-13"),
         arguments: Kind.allCases,
         [false, true]
@@ -136,7 +136,7 @@ import Testing
         let actor = try kind.spawn(in: world, journal)
         actor.send(Step { journal.note("message") })
         actor.cell.floodWithSystemMail {
-            if kills { actor.kill() } else { actor.stop() }
+            if kills { actor.kill() } else { ActorHandle(actor).stopAtOnce() }
             return false
         }
         world.scheduler.step()

@@ -236,7 +236,8 @@ import Testing
     func quiet() async throws {
         for _ in 0..<300 { try world.system.spawn { Unsaved() } }
         await world.shutdown()
-        #expect(lines.count == 11)
+        #expect(lines.count == 12)
+        #expect(lines.entries[10].contains("300 actors"))
         #expect(lines.entries.last == "only the first 10 of 300 events of the shutdown are shown")
         #expect(world.system.counts.failures == 300)
     }

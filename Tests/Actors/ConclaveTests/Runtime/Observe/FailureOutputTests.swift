@@ -95,14 +95,8 @@ import Testing
             let printed = await #expect(processExitsWith: .success, observing: [\.standardErrorContent]) {
                 let system = ActorSystem("bank", restartIntensity: .otp)
                 let alice = try system.spawn("alice", options: .permanent) { Puppet() }
-                for _ in 0..<2 { alice.stop() }
-                await #expect(throws: SupervisionError.self) {
-                    while system.root != nil {
-                        alice.stop()
-                        await Task.yield()
-                    }
-                    try await system.run()
-                }
+                for _ in 0..<2 { alice.act { $0.stop() } }
+                await #expect(throws: SupervisionError.self) { try await system.run() }
                 Self.waitForOutput()
             }
             let lines = String(decoding: try #require(printed).standardErrorContent, as: UTF8.self)
