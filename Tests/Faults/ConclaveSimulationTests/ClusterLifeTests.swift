@@ -58,7 +58,11 @@ import Testing
     func oldMachine() throws {
         var options = options(.durable, seconds: 60)
         options.profile = .slow
-        #expect(try RaftSimulation.run(seed: 2, options).procedureCounts["removed-keeps-running"] != nil)
+        // A seed's procedures change with the steps of the runtime. Each seed up to the first with this one must pass.
+        let hasRun = try (UInt64(2)..<20).contains {
+            try RaftSimulation.run(seed: $0, options).procedureCounts["removed-keeps-running"] != nil
+        }
+        #expect(hasRun)
     }
 
     // The leader is cut off after it has sent that entry only to the joiner. Operators then repeat their request.
