@@ -69,7 +69,7 @@ import Testing
         #expect(world.tally["handled"] == 100 && world.tally["saved"] == 1)
     }
 
-    @Test("in a shutdown, a singleton's backlog can use an actor that is younger than the cluster", arguments: [1, 3])
+    @Test("in a shutdown, a singleton's backlog can use an actor younger than the cluster", arguments: [1, 3])
     func helper(servers: Int) throws {
         let world = try World(servers) { cluster, tally in
             let mailer = try cluster.system.spawn { Asker(tally: tally) { _ in } }
