@@ -5,7 +5,6 @@ import ConclaveCluster
 /// One for each name. The new balance and the credit to the other account commit together.
 struct Account: DurableBehavior {
     static let kind = "account"
-    static let listsAllRemovedFields = true
     enum Message: Codable {
         case credit(Int)
         case pay(Int, to: String, Reply<Bool>)

@@ -5,7 +5,6 @@ import Foundation
 
 struct Customer: DurableBehavior {
     static let kind = "customer"
-    static let listsAllRemovedFields = true
     static let names = ["ann", "bob", "chloé"]
 
     enum Message: Codable {

@@ -5,7 +5,6 @@ import Foundation
 
 struct Order: DurableBehavior {
     static let kind = "order"
-    static let listsAllRemovedFields = true
     enum Step: String, Codable { case new, reserving, charging, shipping, refunding, shipped, soldOut, failed, stuck }
     enum Message: Codable {
         case place(item: String, cents: Int, customer: String? = nil, Reply<Done>)
@@ -55,7 +54,6 @@ struct Order: DurableBehavior {
 
 struct Stock: DurableBehavior {
     static let kind = "stock"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case reserve(order: String), putBack }
     var count = 50
 

@@ -8,7 +8,6 @@ import Foundation
 /// Only the shop's previous build had coupons.
 struct Coupon: DurableBehavior {
     static let kind = "coupon"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case issue(percent: Int, Reply<Done>) }
     var percent = 0
 

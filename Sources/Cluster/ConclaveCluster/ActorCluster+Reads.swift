@@ -19,7 +19,7 @@ extension ActorCluster {
         key: String,
         timeout: Duration = .seconds(10)
     ) async throws -> Actor {
-        try await storedState(of: type, key: key, timeout: timeout) ?? Actor()
+        try await storedState(of: type, key: key, timeout: timeout) ?? initialState(key)
     }
 
     /// The states of up to 1,000 keys at one moment, in the order of `keys`. Otherwise like ``state(of:key:timeout:)``.
@@ -32,7 +32,7 @@ extension ActorCluster {
         keys: [String],
         timeout: Duration = .seconds(10)
     ) async throws -> [Actor] {
-        try await storedState(of: type, keys: keys, timeout: timeout).map { $0 ?? Actor() }
+        try zip(await storedState(of: type, keys: keys, timeout: timeout), keys).map { try $0 ?? initialState($1) }
     }
 
     /// Like ``state(of:key:timeout:)``, but nil for a key without state.
@@ -123,8 +123,11 @@ extension ActorCluster {
     {
         guard let stored else { return nil }
         return try decodedStates.value(of: actor, stored) { () -> Actor in
-            let recorded = replica.recordedFields(of: actor.kind, version: UInt64(clamping: Actor.version))
-            return try Actor.read(stored, of: actor, recorded: recorded)
+            try Actor.read(stored, of: actor, in: replica)
         }
+    }
+
+    private func initialState<Actor: DurableBehavior>(_ key: String) throws -> Actor {
+        try Actor.initial(of: ActorKey(kind: Actor.kind, key: key), in: replica)
     }
 }

@@ -39,7 +39,10 @@ extension ActorCluster {
         if !types.isEmpty { harness?.log(#"{"event":"needs-majority"}"#) }
         var findings: [TypeReport.Finding] = []
         for type in types {
-            findings += try await check(type, kind: type.checkedKind(), isAwaited: true)
+            let kind = try type.checkedKind()
+            findings += try await check(type, kind: kind, isAwaited: true)
+            // The check has read from a majority, so the replica is current.
+            if let finding = checkDefaults(of: type, kind: kind) { findings.append(finding) }
         }
         return TypeReport(findings)
     }
@@ -49,7 +52,13 @@ extension ActorCluster {
     /// The program has not asked for this check. Decoding installs signal handlers, or lets a trap end the process.
     func checkInBackground<Actor: DurableBehavior>(_ type: Actor.Type, kind: ClusterName) {
         guard !typeChecks.isComplete(type, kind: kind), let outline = Outline(of: Actor()) else { return }
+        let initial = replica.initialValue(of: type)
+        let version = UInt64(clamping: Actor.version)
         replica.view.hostWaits.add(kind, local.own) { [weak self] table in
+            if let self, initial.differs(from: table.map.kinds[kind]?.fields[version] ?? []) {
+                // The applier must not run the program's code.
+                Task(executorPreference: system.taskExecutor) { _ = self.checkDefaults(of: Actor.self, kind: kind) }
+            }
             // A small kind without a conflict needs no task and no read.
             let shards = ShardReader.batch(of: kind, from: 0, keys: 256) { KeyedParts($0, in: table) }
             if shards.count == ShardID.count, outline.conflicts(in: shards, of: Actor.self).isEmpty { return }
@@ -73,6 +82,14 @@ extension ActorCluster {
             }
         }
         return findings.mapValues { TypeReport($0).findings }
+    }
+
+    /// Compares `init()` with the recorded values, and logs a difference.
+    private func checkDefaults(of type: (some DurableBehavior).Type, kind: ClusterName) -> TypeReport.Finding? {
+        let fields = replica.changedDefaults(of: type, since: replica.view.content.shards.kinds[kind]?.fields ?? [:])
+        guard let finding = TypeReport.Finding(changedDefaults: fields, of: type.kind) else { return nil }
+        if registry.stateTypes.withLock({ $0[kind] ?? type }) == type { log(finding) }
+        return finding
     }
 
     private func beginCheck(of type: any DurableBehavior.Type, kind: ClusterName, outline: Outline? = nil) {
@@ -109,7 +126,7 @@ extension ActorCluster {
                 var shards = try await nextBatch(of: &reader)
                 began = system.clock.now
                 if let outline { shards = outline.conflicts(in: shards, of: type) }
-                let mayContinue = try await examine(shards, reader.facts, with: sample)
+                let mayContinue = try await examine(shards, with: sample)
                 isComplete = reader.isAtEnd || !mayContinue
             }
             try Task.checkCancellation()
@@ -132,23 +149,15 @@ extension ActorCluster {
         throw ClusterError.stopped
     }
 
-    /// Returns false after a trap in decoding.
-    private func examine(_ shards: [KeyedParts], _ facts: ShardReader.Facts, with sample: SampleCheck) async throws
-        -> Bool
-    {
+    /// Returns false after a trap.
+    private func examine(_ shards: [KeyedParts], with sample: SampleCheck) async throws -> Bool {
         guard !shards.isEmpty else { return true }
         do {
-            try await coders.run(for: .typeChecks, timeout: .seconds(300)) {
-                sample.examine(shards, recordedFields: facts.fields)
-            }
+            try await coders.run(for: .typeChecks, timeout: .seconds(300)) { sample.examine(shards) }
             return true
         } catch is CoderTrap {
-            guard let step = sample.recordTrap() else {
-                throw ClusterError(.invalid, "the type traps for the value of init()")
-            }
-            guard step == .encoding else { return false }
-            // The search for changed values only warns, so it must not hide a problem. It traps at most once.
-            return try await examine(shards, facts, with: sample)
+            guard sample.recordTrap() else { throw ClusterError(.invalid, "the type traps for the value of init()") }
+            return false
         }
     }
 
@@ -162,13 +171,15 @@ extension ActorCluster {
     ) {
         if let registered = registry.stateTypes.withLock({ $0[kind] }), registered != type { return }
         let new = typeChecks.update(entries, of: type, kind: kind, isComplete: isComplete, isAwaited: isAwaited)
-        for finding in new {
-            let fields = ["kind": finding.kind, "key": finding.key, "effect": finding.effect.description]
-            let preface = finding.isProblem ? "this build does not fit the stored data: " : ""
-            let isWarning = finding.effect == .unchecked || finding.effect == .altered
-            let level: LogLine.Level = finding.isProblem ? .error : isWarning ? .warning : .info
-            local.log(level, preface + finding.description, fields)
-        }
+        for finding in new { log(finding) }
+    }
+
+    private func log(_ finding: TypeReport.Finding) {
+        let fields = ["kind": finding.kind, "key": finding.key, "effect": finding.effect.description]
+        let preface = finding.isProblem ? "this build does not fit the stored data: " : ""
+        let isWarning = finding.effect == .unchecked || finding.effect == .altered
+        let level: LogLine.Level = finding.isProblem ? .error : isWarning ? .warning : .info
+        local.log(level, preface + finding.description, fields)
     }
 }
 

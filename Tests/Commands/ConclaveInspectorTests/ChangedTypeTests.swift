@@ -25,8 +25,11 @@ private struct RenamedAndRaised: Build {
 
 private struct Removed: Build {
     static let version = 1
+    static let removedFields: Set<String> = ["cents"]
     var note = ""
 }
+
+private struct Retyped: Build { var cents = "", note = "" }
 
 private struct Lenient: Build, Sendable {
     var cents = "free", note = ""
@@ -116,7 +119,7 @@ struct ChangedTypeTests {
 
     @Test("a kind shows its findings until each state is repaired", .proves("types-1"))
     func findings() throws {
-        let viewer = try deploy(Renamed.self)
+        let viewer = try deploy(Retyped.self)
         func findings() throws -> [TypeFindingReport] {
             _ = try viewer.send("/api/kinds")
             try simulation.advance(by: .seconds(2))
@@ -124,8 +127,8 @@ struct ChangedTypeTests {
         }
         for _ in 1...2 {
             let finding = try #require(try findings().first)
-            #expect(finding.isProblem && finding.fields == ["cents"] && finding.text.contains("CodingKeys"))
-            #expect(try replace(finding.key, in: viewer) { $0.replacing("cents", with: "total") } == "200 OK")
+            #expect(finding.isProblem && finding.fields == ["cents"] && finding.text.contains("init(from:)"))
+            #expect(try replace(finding.key, in: viewer) { $0.replacing("1999", with: #""19.99""#) } == "200 OK")
         }
         #expect(try findings().isEmpty)
     }

@@ -17,6 +17,7 @@ private struct OldVoucher: DurableBehavior {
 private struct NewVoucher: DurableBehavior {
     static let kind = "voucher"
     static let version = 1
+    static let removedFields: Set<String> = ["code"]
     var cents = 0
 
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}

@@ -56,8 +56,7 @@ struct RepairValueTests {
                 from: tree,
                 replacing: stored(old),
                 mayOpen: mayOpen,
-                of: actor,
-                fieldsOfVersion: []
+                of: actor
             )
             return try OpenedState<Sample>(new.state, of: actor).value.expires
         }
@@ -82,8 +81,7 @@ struct RepairValueTests {
             from: JSONTree(parsing: Array(json.utf8)),
             replacing: old,
             mayOpen: true,
-            of: actor,
-            fieldsOfVersion: []
+            of: actor
         )
         let result = try OpenedState<Sample>(new.state, of: actor).value
         #expect(result.note == "new" && result.tags == Set(0..<19).union([20]))

@@ -54,6 +54,7 @@ struct Till: DurableBehavior, Sendable, Equatable {
 /// An older build of `Till`.
 struct OldTill: DurableBehavior {
     static let kind = "till"
+    static let removedFields: Set<String> = ["note"]
     var total = 0
 
     mutating func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}

@@ -11,7 +11,6 @@ private nonisolated let renewal = JobKind("renewal", input: Int.self, outcome: S
 
 private struct Subscription: DurableBehavior {
     static let kind = "subscription"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case begin, bill, charged(JobOutcome<Done>) }
     var month = 0
     var paid = 0

@@ -10,7 +10,6 @@ private nonisolated let charge = JobKind("charge", input: Int.self, outcome: Sal
 
 private struct Sale: DurableBehavior {
     static let kind = "order"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case place(cents: Int, Reply<Done>), charged(JobOutcome<Done>) }
     var isPaid = false
 

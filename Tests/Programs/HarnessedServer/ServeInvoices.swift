@@ -26,7 +26,6 @@ nonisolated let charge = JobKind("charge", input: String.self, outcome: Invoice.
 
 struct Invoice: DurableBehavior {
     static let kind = "invoice"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case pay(Reply<Bool>), charged(JobOutcome<String>) }
     var isStarted = false
     var isClosed = false

@@ -4,7 +4,6 @@ import ConclaveCluster
 
 struct Account: DurableBehavior {
     static let kind = "account"
-    static let listsAllRemovedFields = true
     enum Message: Codable {
         case credit(Int)
         case pay(Int, to: String, Reply<Bool>)

@@ -3,7 +3,6 @@
 /// ```swift
 /// struct Library: DurableAgentState {
 ///     static let kind = "library"
-///     static let listsAllRemovedFields = true
 ///     static let functions: [any AgentFunction<Library>.Type] = [Lend.self]
 ///     var readers: [String: String] = [:]
 /// }

@@ -3,13 +3,13 @@ import ConclaveCoding
 
 /// What the cluster has recorded for one version of a kind: the paths of its fields, and marks that look like paths.
 struct VersionRecord: Sendable {
-    /// Marks a scan whose server hosts the kind before `FieldPath.scanMark` ends it.
-    static var beganMark: UInt64 { FieldPath.scanMark.mixed }
-
     /// Marks a process that hosts this version.
     static func mark(of host: ServerProcess) -> UInt64 {
-        ((beganMark &+ host.server.rawValue).mixed &+ host.process).mixed
+        ((FieldPath.unused.mixed &+ host.server.rawValue).mixed &+ host.process).mixed
     }
+
+    /// Each start adds a mark. They must leave space for the fields of later builds.
+    static func hasCapacityForHosts(_ digests: Set<UInt64>) -> Bool { digests.count < DurableLimit.fields / 2 }
 
     let digests: Set<UInt64>
     /// The members that host the kind, with any version.
@@ -20,25 +20,29 @@ struct VersionRecord: Sendable {
         hosts = map.kinds[kind]?.hosts.compactMap { ownership.membership(epoch: $0) } ?? []
     }
 
-    var isScanned: Bool { digests.contains(FieldPath.scanMark) }
-
-    /// Whether a build has hosted this version, and may know nested fields that the record lacks.
-    var isScanOpen: Bool { Self.isScanOpen(digests) }
-
-    static func isScanOpen(_ digests: Set<UInt64>) -> Bool {
-        digests.contains(beganMark) && !digests.contains(FieldPath.scanMark)
-    }
-
-    /// Each start adds a mark. They must leave space for the fields of later builds.
-    var hasCapacityForHosts: Bool { digests.count < DurableLimit.fields / 2 }
-
-    /// The active hosts of this version. While the scan is open, each of them works on it.
-    var activeHosts: [MembershipEntry] { hosts.filter { $0.phase == .active && isMarked($0) } }
+    var hasCapacityForHosts: Bool { Self.hasCapacityForHosts(digests) }
 
     /// They have another version, or have found no space for their marks.
-    var unmarkedHosts: [MembershipEntry] { hosts.filter { !isMarked($0) } }
+    var unmarkedHosts: [MembershipEntry] { hosts.filter { !digests.contains(Self.mark(of: $0.holder)) } }
+}
 
-    private func isMarked(_ host: MembershipEntry) -> Bool { digests.contains(Self.mark(of: host.holder)) }
+/// What a host of a kind adds to the record of its version. A pure value.
+struct BuildFields: Sendable {
+    let version: UInt64
+    var paths: Set<UInt64> = []
+    var initial = InitialValue()
+    /// Nil for version 0, to which no migration leads.
+    var hostMark: UInt64?
+
+    /// - Parameter records: the kind's, by version.
+    func additions(to records: [UInt64: Set<UInt64>]) -> KindFields {
+        let record = records[version] ?? []
+        var digests = paths
+        if let hostMark, VersionRecord.hasCapacityForHosts(record) { digests.insert(hostMark) }
+        // The table records all digests of a command, or none.
+        let all = digests.union(initial.marks(missingFrom: record))
+        return KindFields(version: version, digests: record.union(all).count <= DurableLimit.fields ? all : digests)
+    }
 }
 
 /// Stable digests of the paths of a type's fields, sorted, at least one and at most 1,024.

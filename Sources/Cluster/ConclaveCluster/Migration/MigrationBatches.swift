@@ -70,7 +70,7 @@ struct MigrationBatches: Sendable {
                 count: min(Self.sliceCount, access.registry.options.migrationBatchCount - count),
                 bytes: min(Self.sliceBytes, limitBytes - bytes)
             )
-            for (old, outcome) in zip(slice, try await convert(slice, recorded: conditions.record.digests)) {
+            for (old, outcome) in zip(slice, try await convert(slice)) {
                 switch outcome {
                 case .success(let new):
                     changes.append((old.actor, old.state, new.state))
@@ -98,9 +98,7 @@ struct MigrationBatches: Sendable {
     // MARK: Converting
 
     /// Runs the program's code in isolation. A trap fails its own state, which is not decoded again.
-    func convert(_ states: [OlderStates.Found], recorded: Set<UInt64>, namesFields: Bool = false) async throws
-        -> [Outcome]
-    {
+    func convert(_ states: [OlderStates.Found], namesFields: Bool = false) async throws -> [Outcome] {
         let done = Outcomes()
         while case let rest = states.dropFirst(done.all.count), !rest.isEmpty {
             let trapped = access.coders.trappedStates.withLock { $0[kind] ?? [] }
@@ -109,12 +107,12 @@ struct MigrationBatches: Sendable {
                 throw ClusterError(.limit, "\(problem). Correct init(from:) or the states, and restart the server")
             }
             do {
-                try await access.coders.run(for: .migrations, timeout: timeout) { [type] in
+                try await access.coders.run(for: .migrations, timeout: timeout) { [type, replica = access.replica] in
                     for (actor, state) in rest {
                         let outcome: Outcome =
                             trapped.contains(state)
                             ? .failure(ClusterError(.incompatible, "converting the state of \(actor) has trapped"))
-                            : type.migrated(state, of: actor, recorded: recorded, namesFields: namesFields)
+                            : type.migrated(state, of: actor, in: replica, namesFields: namesFields)
                         done.values.withLock { $0.append(outcome) }
                     }
                 }
@@ -185,22 +183,15 @@ extension DurableBehavior {
     fileprivate static func migrated(
         _ stored: StoredState,
         of actor: ActorKey,
-        recorded: Set<UInt64>,
+        in replica: LocalReplica,
         namesFields: Bool
     )
         -> MigrationBatches.Outcome
     {
         do {
-            let audit = FieldAudit()
-            let opened = try OpenedState<Self>.withoutRenames(
-                stored,
-                of: actor,
-                recorded: recorded,
-                willSave: true,
-                audit: audit
-            )
-            let new = try opened.rewritten()
-            guard namesFields else { return .success(.init(state: new)) }
+            let audit = namesFields ? FieldAudit() : nil
+            let new = try OpenedState<Self>(stored, of: actor, in: replica, audit: audit).rewritten()
+            guard let audit else { return .success(.init(state: new)) }
             return .success(.init(state: new, lost: audit.lost, changed: audit.changed(in: new.bytes)))
         } catch {
             return .failure(error as? ClusterError ?? ClusterError(.incompatible, "\(error)"))

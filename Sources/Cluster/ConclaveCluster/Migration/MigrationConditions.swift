@@ -21,12 +21,9 @@ struct MigrationConditions: Sendable {
         }
     }
 
-    /// The migration must wait for its end, because only the scan's own build knows which fields it may drop.
-    var isScanRunning: Bool { record.isScanOpen && !record.activeHosts.isEmpty }
-
-    /// Why the migration must not change a state. Nil if it may, unless `isScanRunning`.
+    /// Why the migration must not change a state. Nil if it may.
     func obstacle(isForced: Bool) -> ClusterError? {
-        guard !record.digests.isEmpty, isScanRunning || !record.isScanOpen else {
+        guard !record.digests.isEmpty else {
             return ClusterError(.conflict, "no server hosts version \(version) of \(kind). Deploy that build first")
         }
         guard !isForced, record.hasCapacityForHosts, let doubt else { return nil }

@@ -81,7 +81,7 @@ package struct StateMigration: Sendable {
         var lost: Set<String> = []
         var changed: Set<String> = []
         var failures: [ClusterError] = []
-        for outcome in try await batches.convert(sample, recorded: conditions.record.digests, namesFields: true) {
+        for outcome in try await batches.convert(sample, namesFields: true) {
             switch outcome {
             case .success(let new):
                 lost.formUnion(new.lost)
@@ -103,7 +103,6 @@ package struct StateMigration: Sendable {
 
     // MARK: The steps
 
-    /// Returns `previous` while the migration waits for a scan.
     package func step(after previous: MigrationProgress) async throws -> MigrationProgress {
         guard !repairs.isDryRun else { return try await plan() }
         try require(plan: previous.plan)
@@ -112,11 +111,11 @@ package struct StateMigration: Sendable {
         do {
             switch progress.phase {
             case .planned:
-                guard try await readiness() != nil else { break }
+                _ = try await readiness()
                 let text = "the repair \(request.id) migrates \(kind). " + progress.planLines.joined(separator: "; ")
                 local.system.publishAndPrintWhole(local.logLine(.warning, text, logFields))
                 progress.phase = .converting
-            case .converting: if let conditions = try await readiness() { try await convert(&progress, conditions) }
+            case .converting: try await convert(&progress, readiness())
             case .checking, .done: try await check(&progress)
             }
         } catch {
@@ -132,17 +131,13 @@ package struct StateMigration: Sendable {
         }
     }
 
-    /// Waits, because a program may migrate right after `host`. Nil if only a scan is still in the way.
-    private func readiness() async throws -> MigrationConditions? {
+    /// Waits, because a program may migrate right after `host`.
+    private func readiness() async throws -> MigrationConditions {
         let began = local.now
         while true {
             let conditions = try await conditions()
-            let obstacle = conditions.obstacle(isForced: repairs.isForced)
-            if obstacle == nil, !conditions.isScanRunning { return conditions }
-            if Duration.nanoseconds(local.now.since(began)) >= timeout {
-                if let obstacle { throw obstacle }
-                return nil
-            }
+            guard let obstacle = conditions.obstacle(isForced: repairs.isForced) else { return conditions }
+            if Duration.nanoseconds(local.now.since(began)) >= timeout { throw obstacle }
             try await local.system.clock.sleep(for: .nanoseconds(local.times.tick))
         }
     }

@@ -4,7 +4,7 @@ import ConclaveCoding
 // The fields that an import or a replacement loses. Finding them runs the program's code.
 extension DurableBehavior {
     static func requireListed(_ lost: [String], lostBy subject: @autoclosure () -> String) throws(ClusterError) {
-        let refused = lost.filter { fieldRule.refusesLoss(of: $0) }
+        let refused = lost.filter { !FieldRule(removed: removedFields, isOlder: true).lists($0) }
         guard !refused.isEmpty else { return }
         let problem = FieldTexts.loss(ofUnlisted: refused)
         throw ClusterError(.incompatible, "\(subject()) \(problem). \(FieldTexts.remedy(forUnlisted: refused))")
@@ -32,7 +32,7 @@ extension DurableBehavior {
             try encodeDurable(Self(), limit: .max)
         }
         guard !lost.isEmpty, mayOpen, let found = audit(ofBytes: old.bytes) else { return lost }
-        return lost.filter(Set(found.dropped + found.retained).contains)
+        return lost.filter(Set(found.dropped).contains)
     }
 
     private static func encoded(_ tree: JSONTree) throws -> [UInt8] {
@@ -55,10 +55,10 @@ extension DurableBehavior {
         let defaults = { try encodeDurable(Self(), limit: .max) }
         let value = try? form.open(
             bytes,
+            rule: .droppingAll,
             willRewrite: false,
             audit: audit,
             defaults: defaults,
-            mayDrop: { _ in true },
             written: { _ in written }
         )
         return value == nil ? nil : audit

@@ -37,8 +37,8 @@ extension DurableRepairs {
     /// toward the memory limit. A cluster collects four imports at a time, and discards one after ten idle minutes.
     /// An inspector's dry run in several parts counts as one of the four.
     ///
-    /// The plan's warnings and ``Receipt/droppedFields`` name the fields that are dropped. With
-    /// ``DurableBehavior/listsAllRemovedFields``, the loss of a field that is not listed is refused.
+    /// The plan's warnings and ``Receipt/droppedFields`` name the fields that are dropped. The loss of a field that
+    /// ``DurableBehavior/removedFields`` lacks is refused.
     ///
     /// With `replacing`, a line is refused if its key has changed or was deleted since its `revision`: see
     /// ``isForced``. A line from another cluster replaces any state, but a restored cluster counts as the same one. A

@@ -160,9 +160,9 @@ public struct DurableRepairs: Sendable {
     /// Replaces a state, if it still has this revision. Its timers and messages stay.
     ///
     /// As in a turn, stored fields that this server's type does not know are kept. If the type cannot read the old
-    /// state, nothing of it is kept, and ``Receipt/droppedFields`` names what is lost. With
-    /// ``DurableBehavior/listsAllRemovedFields``, the loss of an unknown field that is not listed is refused, and so
-    /// is a number that a `Float` or `Double` would round.
+    /// state, nothing of it is kept, and ``Receipt/droppedFields`` names what is lost. The loss of an unknown field
+    /// that ``DurableBehavior/removedFields`` lacks is refused, and so is a number that a `Float` or `Double` would
+    /// round.
     @discardableResult
     public func replaceState(
         _ key: String,
@@ -176,16 +176,13 @@ public struct DurableRepairs: Sendable {
         let request = try Repair.Request(requestID, for: ["replace", kind, key, revision, json])
         let type = try requiredType(of: actor.kind)
         let tree = try JSONTree(parsing: Array(json.utf8))
-        let found = try await read(unlessDone: request, timeout) { table in
-            (table.state(of: actor), table.map.kinds[actor.kind]?.fields[UInt64(clamping: type.version)] ?? [])
-        }
-        guard let (stored, recorded) = found else { return Receipt(wasRepeated: true) }
+        let found: StoredState?? = try await read(unlessDone: request, timeout) { $0.state(of: actor) }
+        guard let stored = found else { return Receipt(wasRepeated: true) }
         guard let old = stored else { throw Self.noState(actor) }
         guard old.bytes.revisionText == revision else { throw Self.changed }
-        let fields = try await fieldsAfterScan(recorded, toOpen: old, of: actor.kind, as: type, timeout)
         let mayOpen = try await typedJSON(of: old, kind: actor.kind, mustBeExact: false, timeout) != nil
         let (new, isFresh, isAltered, hints) = try await decode(request.digest, timeout) {
-            try type.state(from: tree, replacing: old, mayOpen: mayOpen, of: actor, fieldsOfVersion: fields)
+            try type.state(from: tree, replacing: old, mayOpen: mayOpen, of: actor)
         }
         var receipt = Receipt(count: 1, droppedFields: isFresh ? Self.fields(of: old.bytes, lostIn: new.bytes) : [])
         // The type's JSON would hide an altered value from the plan and the log.

@@ -9,15 +9,13 @@ import ConclaveClusterState
 /// An actor that has workers keeps an `Isolation`. A task calls `IsolatedCoders.run`.
 struct Isolation {
     enum Use {
-        case turns, jobs, inspection, scans, repairs, indexes, migrations
+        case turns, jobs, inspection, repairs, indexes, migrations
         case typeChecks
 
         /// The most traps that this use may cost.
         var budget: Int {
             switch self {
             case .turns, .jobs, .inspection, .migrations: 32
-            // A scan ends at its first trap.
-            case .scans: DurableLimit.kinds
             case .repairs: 8
             // All kinds may be checked at once, in the background and for a caller.
             case .typeChecks: 2 * DurableLimit.kinds

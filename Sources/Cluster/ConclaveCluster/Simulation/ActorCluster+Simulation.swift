@@ -77,8 +77,7 @@ extension ActorCluster {
     package func replicatedState(of type: (some DurableBehavior).Type, key: String) throws -> ReplicatedState? {
         guard let table = replica.raft.simulatedReplica?.machine.durable else { return nil }
         let actor = try ActorKey(kind: type.kind, key: key)
-        let fields = table.map.kinds[actor.kind]?.fields[UInt64(clamping: type.version)]
-        return ReplicatedState(actor: actor, stored: table.state(of: actor), fieldsOfVersion: fields ?? [])
+        return ReplicatedState(actor: actor, stored: table.state(of: actor))
     }
 }
 
@@ -86,12 +85,11 @@ extension ActorCluster {
 package struct ReplicatedState: Equatable, Sendable {
     fileprivate let actor: ActorKey
     fileprivate let stored: StoredState?
-    fileprivate let fieldsOfVersion: Set<UInt64>
 
     /// A value is shareable if it comes from stored bytes, and has decoded no instance of a class.
     package func decode<Actor: DurableBehavior>(as type: Actor.Type) throws -> (value: Actor, isShareable: Bool) {
         guard let stored else { return (Actor(), false) }
-        let opened = try OpenedState<Actor>(stored, of: actor, fieldsOfVersion: fieldsOfVersion, willSave: false)
+        let opened = try OpenedState<Actor>(stored, of: actor, willSave: false)
         return (opened.value, !opened.mayHoldObjects)
     }
 }

@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveClusterState
+import ConclaveCoding
 import ConclaveRaft
 import RaftCore
 
@@ -8,6 +9,8 @@ final class LocalReplica: Sendable {
     let local: LocalServer
     let raft: RaftServer<ClusterMachine>
     let view: ReplicaView
+    /// By the type of a durable actor. See `initialValue(of:)`.
+    let initialValues = Guarded<[ObjectIdentifier: InitialValue]>([:])
     private let restoreTime: Microseconds?
     private let jobLimitBytes: Int
 
@@ -46,11 +49,6 @@ final class LocalReplica: Sendable {
 
     /// Reads this server's replica as it is. What `query` sends is in order with the results of the commits.
     func read(_ query: DurableQuery) { raft.readLocally(QueryCompletion(.durable(query)) { _ in }) }
-
-    /// The fields that the builds of a version have recorded.
-    func recordedFields(of kind: ClusterName, version: UInt64) -> Set<UInt64> {
-        view.content.shards.kinds[kind]?.fields[version] ?? []
-    }
 
     /// The memory limit of all indexes together.
     var indexLimitBytes: Int? { raft.memoryLimit.map { $0.totalBytes / 8 } }

@@ -13,12 +13,6 @@ struct Graft {
         case unchanged
         /// An unknown value may go with its container.
         case changed
-        /// A value without a certain place goes too. One whose name the build uses gets `FieldRule.retainedSuffix`.
-        case retaining
-        /// Like `retaining`, for the unchanged value. Its elements may have fields that `init(from:)` has supplied.
-        case retainingUnchanged
-
-        var retains: Bool { self == .retaining || self == .retainingUnchanged }
     }
 
     private struct Side {
@@ -32,18 +26,13 @@ struct Graft {
         func value(at offset: Int) -> UnsafeRawBufferPointer { input[offset..<input.end(at: offset)] }
 
         /// A digest of what the build has read, without nil fields. It ignores order, because a set's may change.
-        func fingerprint(at offset: Int) -> UInt64 { fingerprint(at: offset, path: Digest.root) { _ in true } }
-
-        /// The same, of the fields whose paths are included.
-        func fingerprint(at offset: Int, path: UInt64, includes: (UInt64) -> Bool) -> UInt64 {
+        func fingerprint(at offset: Int) -> UInt64 {
             guard input[offset] >= Tag.list else { return Digest.of(value(at: offset)) }
             var sum: UInt64 = 0
             for child in children(at: offset) where scan.isRead(child.offset, in: input) {
                 if child.field != nil && input[child.offset] == Tag.null { continue }
                 let step = child.field == nil ? Digest.element : child.name
-                let inner = Digest.join(path, step)
-                guard includes(inner) else { continue }
-                sum &+= Digest.join(step, fingerprint(at: child.offset, path: inner, includes: includes))
+                sum &+= Digest.join(step, fingerprint(at: child.offset))
             }
             return Digest.join(UInt64(input[offset]), sum)
         }
@@ -67,14 +56,6 @@ struct Graft {
         }
     }
 
-    /// Whether the type has read the same values in both.
-    static func readsSame(_ first: ValueScan, _ second: ValueScan) -> Bool {
-        func fingerprint(_ scan: ValueScan) -> UInt64 {
-            scan.bytes.withUnsafeBytes { Side(scan: scan, input: WireBytes(checked: $0)).fingerprint(at: 0) }
-        }
-        return fingerprint(first) == fingerprint(second)
-    }
-
     /// The first unknown value at `source` or inside it.
     private func firstUnknown(in source: Int) -> ValueScan.Unread? {
         let index = unknown.indices.partitioningIndex { unknown[$0].offset >= source }
@@ -82,12 +63,6 @@ struct Graft {
     }
 
     private func merge(_ source: Int, _ target: Int) throws -> [UInt8] {
-        do { return try mergeAll(source, target) } catch is Ambiguity where mode.retains {
-            return Array(new.value(at: target))
-        }
-    }
-
-    private func mergeAll(_ source: Int, _ target: Int) throws -> [UInt8] {
         guard let first = firstUnknown(in: source) else { return Array(new.value(at: target)) }
         if first.offset == source {
             guard old.value(at: source).elementsEqual(new.value(at: target)) else { throw Ambiguity() }
@@ -113,18 +88,6 @@ struct Graft {
             guard let name = child.field?.name else { return }
             content += WireBytes.length(name.count) + side.input[name] + value
         }
-        var renamed: [UInt8] = []
-        for child in sources where mode.retains {
-            guard let value = firstUnknown(in: child.offset), value.offset == child.offset, value.kind != .field,
-                let field = child.field
-            else { continue }
-            pending[child.name] = nil
-            let name = Array(old.input[field.name]) + Array(FieldRule.retainedSuffix.utf8)
-            // In a dictionary, the new name would be a new key.
-            guard !old.scan.marks[source].contains(.dictionary), old.input.value(named: name, at: source) == nil
-            else { continue }
-            renamed += WireBytes.length(name.count) + name + old.value(at: child.offset)
-        }
         for child in new.children(at: target) {
             let source = pending.removeValue(forKey: child.name)
             add(child, of: new, try source.map { try merge($0, child.offset) } ?? Array(new.value(at: child.offset)))
@@ -140,7 +103,7 @@ struct Graft {
             }
             add(child, of: old, old.value(at: child.offset))
         }
-        return content + renamed
+        return content
     }
 
     private func mergeElements(_ source: Int, _ target: Int) throws -> [UInt8] {
@@ -168,19 +131,13 @@ struct Graft {
     /// The source of each target. Equal elements match in order. With a `step` of 2, pairs match by their keys.
     private func match(_ sources: [Int], _ targets: [Int], step: Int) throws -> [Int?] {
         var groups: [UInt64: (members: [Int], used: Int)] = [:]
-        // A field that the build has read in no source cannot tell the sources apart.
-        var readPaths: Set<UInt64>? = mode == .retainingUnchanged ? [] : nil
         for index in stride(from: 0, to: sources.count, by: step) {
-            let key = old.fingerprint(at: sources[index], path: Digest.root) { path in
-                readPaths?.insert(path)
-                return true
-            }
-            groups[key, default: ([], 0)].members.append(index)
+            groups[old.fingerprint(at: sources[index]), default: ([], 0)].members.append(index)
         }
         var matches = [Int?](repeating: nil, count: targets.count)
         var hasNewElement = false
         for index in stride(from: 0, to: targets.count, by: step) {
-            let key = new.fingerprint(at: targets[index], path: Digest.root) { readPaths?.contains($0) ?? true }
+            let key = new.fingerprint(at: targets[index])
             guard let group = groups[key], group.used < group.members.count else {
                 hasNewElement = true
                 continue
@@ -188,7 +145,6 @@ struct Graft {
             groups[key]?.used += 1
             for part in 0..<step { matches[index + part] = sources[group.members[group.used] + part] }
         }
-        var uncertain = Set<Int>()
         for (members, used) in groups.values {
             guard members.contains(where: { sources[$0..<$0 + step].contains { firstUnknown(in: $0) != nil } }) else {
                 continue
@@ -199,10 +155,8 @@ struct Graft {
             // A new element may be the missing one, changed. Of equal elements, any may be the missing one.
             let first = old.value(at: sources[members[0]])
             let areAlike = members.allSatisfy { old.value(at: sources[$0]).elementsEqual(first) }
-            if step == 2 || (!hasNewElement && (used == 0 || areAlike)) { continue }
-            guard mode.retains else { throw Ambiguity() }
-            if !areAlike { uncertain.formUnion(members.map { sources[$0] }) }
+            guard step == 2 || (!hasNewElement && (used == 0 || areAlike)) else { throw Ambiguity() }
         }
-        return matches.map { $0.map(uncertain.contains) == true ? nil : $0 }
+        return matches
     }
 }

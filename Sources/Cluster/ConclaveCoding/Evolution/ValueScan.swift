@@ -16,8 +16,6 @@ struct ValueScan {
 
         let offset: Int
         let path: UInt64
-        /// The path of the record or list that holds it.
-        let parent: UInt64
         let kind: Kind
     }
 
@@ -57,7 +55,7 @@ struct ValueScan {
                 for inner in input.content(at: Int(~offset)) { marks[inner].insert(.read) }
             }
             if isRead(0, in: input) { return visit(0, Digest.root, input, &lacking) }
-            unread.append(Unread(offset: 0, path: Digest.root, parent: Digest.root, kind: .failed))
+            unread.append(Unread(offset: 0, path: Digest.root, kind: .failed))
         }
         for absence in log.absences {
             let index = lacking.indices.partitioningIndex { lacking[$0].record >= absence.record }
@@ -148,12 +146,18 @@ struct ValueScan {
             let isFailed = isDictionary || marks[child.offset].contains(.failed)
             let kind: Unread.Kind = isFailed ? .failed : isNamed ? .field : .positional
             let step = isDictionary ? Digest.element : child.name
-            unread.append(Unread(offset: child.offset, path: Digest.join(path, step), parent: path, kind: kind))
+            unread.append(Unread(offset: child.offset, path: Digest.join(path, step), kind: kind))
         }
     }
 }
 
 extension WireFormat {
+    static func bytes(of value: some Encodable, for purpose: Draft.Purpose = .transport) throws -> [UInt8] {
+        var bytes: [UInt8] = []
+        try encode(value, into: &bytes, context: nil, for: purpose)
+        return bytes
+    }
+
     /// Reads a value like ``decode(_:from:context:)``, and fills `log`.
     static func decode<T: Decodable>(_ type: T.Type, from bytes: [UInt8], context: AnyObject?, log: ReadLog) throws
         -> T

@@ -47,7 +47,8 @@ struct WriterNote {
     /// Whether the writer wrote this field, but does not read it.
     func isDerived(_ path: UInt64) -> Bool { find(Self.entry(path, isDerived: true)).isFound }
 
-    /// Whether the writer has only retained this field: see `FieldRule.Action.retain`.
+    /// Whether this field comes from a lower version, and a writer of data format 7 has *retained* it beside a field
+    /// that seemed to replace it. Later writers only carry that mark.
     func isRetained(_ path: UInt64) -> Bool { isDerived(path) && isDerived(Digest.join(path, Digest.record)) }
 
     mutating func addRetained(_ path: UInt64) {
@@ -59,8 +60,8 @@ struct WriterNote {
         for entry in other.entries where entry & 1 == 0 { insert(entry) }
     }
 
-    /// `bytes` with this note, if that fits into `limit`. A value without fields needs none.
-    func attached(to bytes: [UInt8], limit: Int) -> [UInt8] {
+    /// `bytes` with this note. A value without fields needs none.
+    func attached(to bytes: [UInt8]) -> [UInt8] {
         if isEmpty { return bytes }
         return bytes.withUnsafeBytes { raw in
             let input = WireBytes(checked: raw)
@@ -91,7 +92,7 @@ struct WriterNote {
             }
             var output: [UInt8] = []
             rewrite(0, into: &output)
-            return output.count <= limit ? output : bytes
+            return output
         }
     }
 

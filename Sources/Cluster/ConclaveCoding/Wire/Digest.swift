@@ -51,7 +51,7 @@ enum OrderMark: String, CaseIterable {
         }
     }
 
-    fileprivate init?(at offset: Int, in input: WireBytes) {
+    init?(at offset: Int, in input: WireBytes) {
         guard input[offset] == Tag.string, case let text = input[input.content(at: offset)], text.first == 0,
             let mark = Self.allCases.first(where: { $0.rawValue.utf8.elementsEqual(text) })
         else { return nil }

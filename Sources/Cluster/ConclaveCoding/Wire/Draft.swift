@@ -50,6 +50,11 @@ final class Draft {
         case listingFields
         /// Collections get an ``OrderMark``.
         case digest
+        /// Both of these.
+        case describing
+
+        var listsNil: Bool { self == .listingFields || self == .describing }
+        var marksOrder: Bool { self == .digest || self == .describing }
     }
 
     static var root: Int { 0 }
@@ -164,7 +169,7 @@ final class Draft {
         defer { calls -= 1 }
         do {
             try value.encode(to: WireEncoder(draft: self, part: part))
-            if purpose == .digest { try OrderMark(of: T.self)?.append(to: part, in: self) }
+            if purpose.marksOrder { try OrderMark(of: T.self)?.append(to: part, in: self) }
         } catch {
             // The caller may catch the error and write something else.
             parts[part].kind = .dropped

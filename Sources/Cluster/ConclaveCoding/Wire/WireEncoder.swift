@@ -91,7 +91,7 @@ extension RecordEncoder {
 
     @inline(__always)
     private func put<T: Encodable>(_ value: T?, _ key: Key) throws {
-        if value == nil && draft.purpose == .listingFields || Payloads.needsNil(for: key, isSet: value != nil) {
+        if value == nil && draft.purpose.listsNil || Payloads.needsNil(for: key, isSet: value != nil) {
             try encodeNil(forKey: key)
         }
         if let value { try draft.put(value, in: part, name: key.stringValue) }

@@ -10,7 +10,6 @@ import Testing
 
 private struct Library: DurableAgentState {
     static let kind = "library"
-    static let listsAllRemovedFields = true
     static let functions: [any AgentFunction<Library>.Type] = [Lend.self]
     var readers: [String: String] = [:]
 }
@@ -28,7 +27,6 @@ private struct Lend: AgentFunction {
 
 private struct Reservation: DurableBehavior {
     static let kind = "reservation"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case due }
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {

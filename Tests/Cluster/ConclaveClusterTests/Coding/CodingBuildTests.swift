@@ -110,17 +110,18 @@ import Testing
             )
             var writer = StoredForm<State<Wide>>()
             let valid = try Coding.encode(wide)
-            var bytes = try writer.rewrite(valid, limit: .max)
+            var bytes = try writer.rewrite(valid)
             for _ in 0..<Int.random(in: 1...2, using: &random) {
                 bytes[Int.random(in: bytes.indices, using: &random)] = bytes.randomElement(using: &random) ?? 0
             }
             _ = WireFormat.caseDigest(of: bytes)
             _ = try? WireFormat.decodeWhole(State<Item>.self, from: bytes, context: nil, encodingContext: nil)
             var form = StoredForm<State<Item>>()
-            guard var state = try? form.open(bytes, defaults: { valid }, mayDrop: { _ in false }) else { continue }
+            let rule = FieldRule(removed: [], isOlder: false)
+            guard var state = try? form.open(bytes, rule: rule, defaults: { valid }) else { continue }
             state.count = 7
             state.list.reverse()
-            guard let next = try? form.rewrite(Coding.encode(state), limit: .max) else {
+            guard let next = try? form.rewrite(Coding.encode(state)) else {
                 continue
             }
             #expect(try Coding.decode(State<Item>.self, next).count == 7)

@@ -65,8 +65,8 @@ private struct Places<Value: Codable>: Codable {
 
     private func reopened<Value: Codable>(_ stored: [UInt8], as: Value.Type) throws -> ([UInt8], Set<UInt64>) {
         var form = StoredForm<Value>()
-        let value = try form.open(stored, defaults: { [] }, mayDrop: { _ in false })
-        let bytes = try form.rewrite(Coding.encode(value), limit: .max)
+        let value = try form.open(stored, rule: FieldRule(removed: [], isOlder: false), defaults: { [] })
+        let bytes = try form.rewrite(Coding.encode(value))
         return (bytes, try StoredForm<Value>.knownPaths(in: stored) { [] })
     }
 

@@ -29,7 +29,6 @@ private struct Account: DurableBehavior {
 
 private struct Session: DurableBehavior {
     static let kind = "session"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case visit, expire }
     var visits = 0
 
@@ -45,7 +44,6 @@ private struct Session: DurableBehavior {
 
 private struct Report: DurableBehavior {
     static let kind = "report"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case begin, midnight }
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {

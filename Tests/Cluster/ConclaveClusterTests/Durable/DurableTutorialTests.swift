@@ -8,7 +8,6 @@ import Testing
 
 private struct Account: DurableBehavior {
     static let kind = "account"
-    static let listsAllRemovedFields = true
     static let comparesRetriedArguments = true
     enum Message: Codable {
         case credit(Int)

@@ -40,11 +40,19 @@ private struct Old: Build {
 
 private struct New: Build {
     struct Address: Codable {
-        var street = ""
+        var street = "High Street"
         var country = "UK"
     }
     var total = 0
     var address = Address()
+    var coupon: String?
+    var level = 3
+}
+
+private struct Welcoming: Build {
+    static let version = 1
+    var total = 0
+    var address = New.Address(street: "")
     var coupon: String? = "welcome"
     var level = 3
 }
@@ -61,6 +69,7 @@ private struct Retyped: Build {
 
 private struct Reduced: Build {
     static let version = 1
+    static let removedFields: Set<String> = ["address"]
     var total = 0
 }
 
@@ -167,7 +176,7 @@ private struct LimitedRefund: DurableBehavior {
     @Test("a newer build gives added fields their defaults, and leaves a nil as it is", .proves("durable-18"))
     func addedFields() throws {
         #expect(try add(5, restart(with: Old.self)) == 5)
-        #expect(try add(1, restart(with: New.self)) == 6)
+        #expect(try add(1, restart(with: Welcoming.self)) == 6)
         #expect(try json() == #"{"total":6,"address":{"street":"High Street","country":"UK"},"level":3}"#)
     }
 
@@ -194,7 +203,7 @@ private struct LimitedRefund: DurableBehavior {
         let old = try restart(with: Old.self)
         try simulation.advance(by: .seconds(6))
         #expect(try add(1, old) == 16)
-        #expect(try json() == #"{"total":16,"address":{"street":"","country":"UK"},"coupon":"welcome","level":3}"#)
+        #expect(try json() == #"{"total":16,"address":{"street":"High Street","country":"UK"},"level":3}"#)
         #expect(try add(1, restart(with: New.self)) == 17)
         let again = try restart(with: Old.self)
         #expect(try simulation.run { try await again.ask("a") { .delete($0) } } == 0)

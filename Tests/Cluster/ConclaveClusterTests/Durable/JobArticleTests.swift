@@ -11,7 +11,6 @@ private nonisolated let charge = JobKind("charge", input: Int.self, outcome: Inv
 
 private struct Invoice: DurableBehavior {
     static let kind = "invoice"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case pay(cents: Int), charged(JobOutcome<String>) }
     var outcome: JobOutcome<String>?
 
@@ -27,7 +26,6 @@ private nonisolated let report = JobKind("report", input: Date.self, outcome: Ni
 
 private struct Nightly: DurableBehavior {
     static let kind = "nightly"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case begin, due, reported(JobOutcome<Done>) }
     var next: Date?
     var isBusy = false
@@ -61,7 +59,6 @@ private let importFile = JobKind("import", input: String.self, outcome: Catalog.
 
 private struct Catalog: DurableBehavior {
     static let kind = "catalog"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case load(String), imported(JobOutcome<Int>) }
     var outcome: JobOutcome<Int>?
 

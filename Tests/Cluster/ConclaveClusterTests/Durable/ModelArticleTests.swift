@@ -12,7 +12,6 @@ public struct SeatTaken: Error, Codable {}
 // swift-format-ignore: AllPublicDeclarationsHaveDocumentation
 public struct Seat: DurableBehavior, Sendable {
     public static let kind = "seat"
-    public static let listsAllRemovedFields = true
     public static let declaredErrors = [DeclaredError(SeatTaken.self, as: "seatTaken")]
     public enum Message: Codable, Sendable {
         case hold(guest: String, Reply<Done>)

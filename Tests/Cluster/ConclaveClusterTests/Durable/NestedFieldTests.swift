@@ -16,6 +16,7 @@ private struct Bare: Line { var quantity = 1 }
 private protocol Version { static var number: Int { get } }
 private enum First: Version { static let number = 0 }
 private enum Second: Version { static let number = 1 }
+private enum Listing: Version { static let number = 1 }
 
 /// A place that the value of `init()` does not show.
 enum NestedPlace: CaseIterable, Codable, Sendable { case list, set, names, ids, optional, payload, deep }
@@ -34,6 +35,7 @@ private struct Cart<Element: Line, Build: Version & SendableMetatype>: DurableBe
 
     static var kind: String { "cart" }
     static var version: Int { Build.number }
+    static var removedFields: Set<String> { Build.self == Listing.self ? ["list.note"] : [] }
 
     var visits = 0
     var list: [Element] = []
@@ -108,15 +110,14 @@ private struct Cart<Element: Line, Build: Version & SendableMetatype>: DurableBe
         #expect(try hasNote())
     }
 
-    @Test("the build that raises the version may remove a nested field and add another", .proves("durable-19"))
+    @Test("a raised version may remove a listed nested field and add another", .proves("durable-19"))
     func removal() throws {
         try deploy(Cart<Noted, First>.self) { .fill(.list, $0) }
-        try deploy(Cart<Remarked, Second>.self, key: "another")
-        try deploy(Cart<Remarked, Second>.self) { .changeList($0) }
+        try deploy(Cart<Remarked, Listing>.self) { .changeList($0) }
         #expect(try !hasNote())
     }
 
-    @Test("a nested field that an older version writes after the scan is kept", .proves("durable-19"))
+    @Test("a nested field that an older version writes later is kept", .proves("durable-19"))
     func writtenLater() throws {
         try deploy(Cart<Noted, Second>.self, key: "another")
         try deploy(Cart<Noted, First>.self) { .fill(.list, $0) }

@@ -46,11 +46,8 @@ private struct StampedLine: Codable {
 }
 
 @Suite(.admitted(.computing)) struct OpenedStateTests {
-    private func open<Actor: Plain>(_ stored: StoredState?, as: Actor.Type, fields: [UInt64]? = nil) throws
-        -> OpenedState<Actor>
-    {
-        let fields = Set(fields ?? declaredFields(of: Actor.self))
-        return try OpenedState(stored, of: ActorKey(kind: "plain", key: "a"), fieldsOfVersion: fields)
+    private func open<Actor: Plain>(_ stored: StoredState?, as: Actor.Type) throws -> OpenedState<Actor> {
+        try OpenedState(stored, of: ActorKey(kind: "plain", key: "a"))
     }
 
     private func change<Actor: Plain>(_ stored: StoredState?, as type: Actor.Type, _ body: (inout Actor) -> Void) throws
@@ -143,11 +140,11 @@ private struct StampedLine: Codable {
         }
         let stored = try store([StampedLine(name: "a")])
         let bare = StoredState(version: 0, bytes: try Coding.encode(Holding(value: [StampedLine(name: "a")])))
-        for stored in [stored, bare] {
-            let next = try change(stored, as: Holding<[StampedLine]>.self) { $0.value?[0].name = "b" }
-            #expect(try open(next, as: Limited.self).value.value?.map(\.name) == ["b"])
-            #expect(try open(stored, as: Limited.self).value.limit == 100)
-        }
+        let next = try change(stored, as: Holding<[StampedLine]>.self) { $0.value?[0].name = "b" }
+        #expect(try open(next, as: Limited.self).value.value?.map(\.name) == ["b"])
+        #expect(try open(stored, as: Limited.self).value.limit == 100)
+        // Without the writer's note, nothing shows that the stored values are derived.
+        #expect(clusterFailure { try open(bare, as: Holding<[StampedLine]>.self) } == .incompatible)
     }
 
     @Test("a renamed or moved optional is refused, but a nil one after a rollback is not", .proves("durable-18"))
@@ -182,11 +179,12 @@ private struct StampedLine: Codable {
         #expect(clusterFailure { try rollBack(["colour": "blue"], to: Lenient.self) } == .incompatible)
     }
 
-    @Test("state of a lower version loses only fields that no build of this version has had", .proves("durable-19"))
+    @Test("state of a lower version loses only listed fields", .proves("durable-19"))
     func lowerVersion() throws {
         struct First: Plain { var balance = 0, note = "", isBlocked: Bool? }
         struct Second: Plain {
             static let version = 1
+            static let removedFields: Set = ["note"]
             var balance = 0, isBlocked: Bool?
         }
         struct Cents: Plain {
@@ -201,9 +199,8 @@ private struct StampedLine: Codable {
             $0.balance = 500
             $0.isBlocked = true
         }
-        let fields = declaredFields(of: Second.self)
-        #expect(clusterFailure { try open(idle, as: Cents.self, fields: fields) } == .incompatible)
-        #expect(clusterFailure { try open(idle, as: Banned.self, fields: fields) } == .incompatible)
+        #expect(clusterFailure { try open(idle, as: Cents.self) } == .incompatible)
+        #expect(clusterFailure { try open(idle, as: Banned.self) } == .incompatible)
         let next = try change(idle, as: Second.self) { $0.balance += 1 }
         #expect(try WireFormat.json(next.bytes) { $0 } == "{balance:501,isBlocked:true}")
     }

@@ -15,7 +15,6 @@ private let greeting = JobKind("greeting", input: String.self, outcome: Order.Me
 
 private struct Order: DurableBehavior {
     static let kind = "order"
-    static let listsAllRemovedFields = true
     enum Message: Codable {
         case place(item: String), add(cents: Int), ship, shipLater, greet, greeted(JobOutcome<String>)
     }

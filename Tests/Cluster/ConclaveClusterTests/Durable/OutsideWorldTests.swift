@@ -11,7 +11,6 @@ import Testing
 
 private struct Order: DurableBehavior {
     static let kind = "order"
-    static let listsAllRemovedFields = true
     enum Step: String, Codable { case new, reserving, charging, shipping, refunding, shipped, soldOut, failed, stuck }
     enum Message: Codable {
         case place(item: String, cents: Int, customer: String? = nil, Reply<Done>)
@@ -61,7 +60,6 @@ private struct Order: DurableBehavior {
 
 private struct Stock: DurableBehavior {
     static let kind = "stock"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case reserve(order: String), putBack }
     var count = 50
 
@@ -112,7 +110,6 @@ private nonisolated func openShop(on cluster: ActorCluster, _ partners: some Par
 
 private struct History: DurableBehavior {
     static let kind = "history"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case add(String) }
     var count = 0
 
@@ -124,7 +121,6 @@ private struct History: DurableBehavior {
 
 private struct HistoryPage: DurableBehavior {
     static let kind = "history-page"
-    static let listsAllRemovedFields = true
     var orders: [String] = []
 
     mutating func receive(_ message: consuming History.Message, _ turn: inout Turn<Self>) {
@@ -250,7 +246,6 @@ private nonisolated struct OrderLists {
 
 private struct Address: DurableBehavior {
     static let kind = "address"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case claim(member: String, Reply<Bool>) }
     var member: String?
 
@@ -266,7 +261,6 @@ private struct Address: DurableBehavior {
 
 private struct Member: DurableBehavior {
     static let kind = "member"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case add(address: String) }
     var addresses: [String] = []
 

@@ -73,8 +73,8 @@ final class OwnerRig {
         )
         table.settings.inboxLimit = inboxLimit
         _ = cluster.apply(.join(Self.own.server, process: Self.own.process, leaseNanoseconds: 2_000_000_000))
-        let fields = KindFields(version: 0, digests: [])
-        core.host(keys[0].kind, HostedKind(fields: fields) { _, stored, _ in Activation(stored: stored) })
+        let fields = BuildFields(version: 0)
+        core.host(keys[0].kind, HostedKind(fields: fields) { _, stored in Activation(stored: stored) })
         tick()
         try settle()
     }

@@ -92,7 +92,7 @@ struct Basket<Build: BasketBuild>: DurableBehavior, Sendable {
 
 @Suite(.admitted(.alone)) enum BasketSuites {}
 
-/// Simulated servers with baskets of version 0. Only the key `rare` has a line, and a scan meets it last.
+/// Simulated servers with baskets of version 0. Only the key `rare` has a line, and a migration meets it last.
 struct BasketWorld {
     final class Log: Sendable {
         let lines = Mutex<[String]>([])
@@ -182,12 +182,6 @@ struct BasketWorld {
     func hasNote() throws -> Bool {
         let actor = try ActorKey(kind: "basket", key: rare)
         return untypedJSON(try #require(try read { $0.state(of: actor) }).bytes).contains("fragile")
-    }
-
-    func record() throws -> VersionRecord {
-        let kind = try ClusterName("basket")
-        let view = try cluster().replica.view
-        return try read { VersionRecord(of: kind, version: 1, in: $0.map, view.content.ownership) }
     }
 
     func hasLogged(_ parts: String...) -> Bool {

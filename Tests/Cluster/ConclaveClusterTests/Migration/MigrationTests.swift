@@ -9,6 +9,7 @@ import Testing
 
 private typealias Old = BasketBuilds.Old
 private typealias Noted = BasketBuilds.Noted
+private typealias Renamed = BasketBuilds.Renamed
 private typealias Bare = BasketBuilds.Bare
 private typealias Remarked = BasketBuilds.Remarked
 
@@ -20,7 +21,6 @@ extension BasketSuites {
 
         @Test("a migration that fails after it has stored states may have taken effect")
         func partialEffect() throws {
-            typealias Renamed = BasketBuilds.Renamed
             let world = try makeWorld()
             try world.deploy(Renamed.self)
             let error = #expect(throws: ClusterError.self) { _ = try world.migrate(to: Renamed.self) }
@@ -92,10 +92,10 @@ extension BasketSuites {
             _ = try world.simulation.run { try await repairs.importStates([line], of: "basket", requestID: "broken") }
             try world.deploy(Noted.self)
             try world.visit("today", as: Noted.self)
-            try world.deploy(Remarked.self)
+            try world.deploy(Renamed.self)
             let latest = Mutex<DurableMigration?>(nil)
             let refusal = try world.refusal {
-                try world.migrate(to: Remarked.self) { step in latest.withLock { $0 = step } }
+                try world.migrate(to: Renamed.self) { step in latest.withLock { $0 = step } }
             }
             #expect(refusal.hasPrefix("incompatible: 2 states of"), "\(refusal)")
             let skipped = try #require(latest.withLock { $0?.skipped })
@@ -105,25 +105,16 @@ extension BasketSuites {
 
         @Test("a migration and a table keep a field that seems renamed", .proves("migration-2"))
         func renamed() throws {
-            typealias Renamed = BasketBuilds.Renamed
             let world = try makeWorld()
             try world.deploy(Renamed.self)
             let refusal = try world.refusal { try world.migrate(to: Renamed.self) }
             #expect(refusal.hasPrefix("incompatible: 1 state"), "\(refusal)")
             #expect(try world.versions() == [0: 1, 1: 24] && world.hasNote())
-            #expect(world.hasLogged("skips", "seem renamed: lines.note"))
+            #expect(world.hasLogged("skips", "does not know: lines[0].note"))
             let actor = try ActorKey(kind: "basket", key: world.rare)
             let stored = try #require(try world.read { $0.state(of: actor) })
-            #expect(try !StateCells(stored, of: actor, type: Basket<Renamed>.self, recorded: []).isTyped)
-            #expect(try StateCells(stored, of: actor, type: Basket<Remarked>.self, recorded: []).isTyped)
-        }
-
-        @Test("a migration waits for the scan of its version")
-        func scan() throws {
-            let world = try BasketWorld(keys: 50) { $0.scanSliceBytes = 1 }
-            try world.deploy(Remarked.self)
-            try world.migrate(to: Remarked.self)
-            #expect(try world.record().isScanned && world.versions() == [1: 50] && !world.hasNote())
+            #expect(try !StateCells(stored, of: actor, type: Basket<Renamed>.self).isTyped)
+            #expect(try StateCells(stored, of: actor, type: Basket<Remarked>.self).isTyped)
         }
 
         @Test("a migration is refused while a host has a lower version, unless it is forced", .proves("migration-3"))

@@ -8,7 +8,6 @@ import Testing
 
 private struct Order: DurableBehavior, Sendable, Equatable {
     static let kind = "order"
-    static let listsAllRemovedFields = true
     enum Step: String, Codable { case new, charging, shipped }
     enum Message: Codable { case place, shipped, archived(JobOutcome<Done>) }
     var step = Step.new

@@ -21,7 +21,7 @@ private struct Crate: DurableBehavior {
     }
 
     func stored() throws -> StoredState {
-        let opened = try OpenedState<Crate>(nil, of: ActorKey(kind: Self.kind, key: "a"), fieldsOfVersion: [1])
+        let opened = try OpenedState<Crate>(nil, of: ActorKey(kind: Self.kind, key: "a"))
         opened.value = self
         opened.value.isPaid = true
         return try #require(try opened.save())
@@ -69,7 +69,7 @@ extension PackedSet {
         var entry = SortKey()
         for paths in lists {
             let definition = try IndexDefinition(Crate.self, fields: paths)
-            _ = definition.converter.convert((key, try full.stored()), recorded: [])
+            _ = definition.converter.convert((key, try full.stored()), in: nil)
             let fields = definition.converter.fields
             for state in try [Crate().stored(), full.stored()] {
                 #expect(definition.makeOnlyEntry(of: (key, state), fields: fields, in: &entry))
@@ -93,7 +93,7 @@ extension PackedSet {
             .filter { shards.contains($0.shard.index) }
         func listing(of found: KeyedState) -> IndexDefinition.Listing {
             definition.plainListing(of: found)
-                ?? definition.listing(of: found, converted: definition.converter.convert(found, recorded: []))
+                ?? definition.listing(of: found, converted: definition.converter.convert(found, in: nil))
         }
         for _ in 0..<testSize(quick: 30, full: 300) {
             var table = DurableTable()

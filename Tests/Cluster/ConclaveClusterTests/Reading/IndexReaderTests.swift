@@ -9,7 +9,6 @@ import Testing
 
 private struct Booking: DurableBehavior {
     static let kind = "booking"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case book(show: String, prices: [Decimal], Reply<Done>), refund(Reply<Done>) }
     var show = "", prices: [Decimal] = [], isRefunded = false
     var total: Decimal { isRefunded ? 0 : prices.reduce(0, +) }
@@ -39,7 +38,6 @@ private let refunds = JobKind("refunds", input: String.self, outcome: Show.Messa
 
 private struct Show: DurableBehavior {
     static let kind = "show"
-    static let listsAllRemovedFields = true
     enum Message: Codable { case cancel, refunded(JobOutcome<Done>) }
     var isRefunded = false
 

@@ -72,6 +72,7 @@ private struct CarelessBill: DurableBehavior {
 private struct TaggedBill: DurableBehavior {
     static let kind = "bill"
     static let version = 1
+    static let removedFields: Set<String> = ["name", "total", "lines"]
     var id = UUID()
 
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}

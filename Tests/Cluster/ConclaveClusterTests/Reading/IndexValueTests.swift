@@ -26,7 +26,7 @@ private struct Parcel: DurableBehavior {
     }
 
     private func stored(_ change: (inout Parcel) -> Void) throws -> StoredState {
-        let opened = try OpenedState<Parcel>(nil, of: ActorKey(kind: Parcel.kind, key: "a"), fieldsOfVersion: [1])
+        let opened = try OpenedState<Parcel>(nil, of: ActorKey(kind: Parcel.kind, key: "a"))
         opened.value.isPaid = true
         change(&opened.value)
         return try #require(try opened.save())
@@ -229,7 +229,7 @@ private struct Parcel: DurableBehavior {
             bytes[random.below(bytes.count)] = random.bytes(1)[0]
             index.apply(table.setState(StoredState(version: 0, bytes: bytes), of: actor))
             for found in index.pendingStates {
-                let converted = index.definition.converter.convert(found, recorded: [])
+                let converted = index.definition.converter.convert(found, in: nil)
                 index.enter(index.definition.listing(of: found, converted: converted), of: found, in: actor.shard.index)
             }
         }

@@ -52,11 +52,10 @@ private struct WideCart: DurableBehavior {
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
 
-/// Has renamed `lines` by mistake.
-private struct RenamedCart: DurableBehavior {
+/// Has forgotten `lines`.
+private struct ForgetfulCart: DurableBehavior {
     static let kind = "cart"
     static let version = 1
-    var items: [OldLine] = []
 
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
@@ -185,16 +184,15 @@ private struct CartWorld {
         for _ in 0..<2 { #expect(try shop.keys(readAs: Cart<OldLine>.self) == []) }
     }
 
-    @Test("a retained field counts as unread, so that a corrected reader gets it", .proves("feed-6"))
-    func retainedField() throws {
+    @Test("a kept field of a lower version counts as unread, so a corrected reader gets it", .proves("feed-6"))
+    func keptField() throws {
         let world = try DurableWorld(servers: 1)
         let replica = try world.cluster(NodeID(1)).replica
         let actor = try ActorKey(kind: "cart", key: "a")
         let old = StoredState(version: 0, bytes: try encodeDurable(Cart<OldLine>(lines: [OldLine(step: .placed)])))
-        let fields = Set(declaredFields(of: RenamedCart.self))
-        let new = try OpenedState<RenamedCart>(old, of: actor, fieldsOfVersion: fields).rewritten()
+        let new = try OpenedState<ForgetfulCart>(old, of: actor).rewritten()
         let change = StoredChanges.Change(kind: actor.kind, name: actor.key, stored: new)
-        let unread = RenamedCart.decode([change], in: replica).flatMap(\.unread)
+        let unread = ForgetfulCart.decode([change], in: replica).flatMap(\.unread)
         #expect(unread.count == 1)
     }
 
@@ -220,7 +218,7 @@ private struct CartWorld {
     @Test("without a type, a row has each case and each empty collection")
     func untypedCells() throws {
         let state = StoredState(version: 0, bytes: try encodeDurable(WideCart()))
-        let row = try StateCells(state, of: ActorKey(kind: "cart", key: "a"), type: nil, recorded: [])
+        let row = try StateCells(state, of: ActorKey(kind: "cart", key: "a"), type: nil)
         let cells = Dictionary(uniqueKeysWithValues: row.cells.map { ($0.column, $0.cell) })
         #expect(cells == ["lines": .text("[]"), "step": .text("refunded"), "gifts": .text("{}")])
     }

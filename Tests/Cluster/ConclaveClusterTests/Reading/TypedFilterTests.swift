@@ -29,6 +29,7 @@ private struct Order: DurableBehavior {
 private struct RankedOrder: DurableBehavior {
     static let kind = "order"
     static let version = 1
+    static let removedFields: Set<String> = ["step", "size", "total", "patience", "lines", "placed", "id", "token"]
     var rank = 3
 
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
@@ -38,6 +39,7 @@ private struct RankedOrder: DurableBehavior {
 private struct RenamedOrder: DurableBehavior {
     static let kind = "order"
     static let version = 1
+    static let removedFields: Set<String> = ["size", "total", "patience", "lines", "placed", "id", "token"]
     enum Step: Codable { case paying, sent }
     var step = Step.paying, size = 0
 

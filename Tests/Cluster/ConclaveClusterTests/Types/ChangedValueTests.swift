@@ -11,7 +11,6 @@ private typealias Step = OrderForms.Fallback.Step
 private struct Holder<Value: Codable & Sendable>: DurableBehavior {
     static var kind: String { "order" }
     static var version: Int { 1 }
-    static var listsAllRemovedFields: Bool { true }
     // The nil field gives each state a writer's note, so its bytes never equal its encoding.
     var value: Value?, coupon: String?
 
@@ -29,15 +28,16 @@ private struct Holder<Value: Codable & Sendable>: DurableBehavior {
         opened.value.value = old
         let saved = try #require(try opened.save())
         let value = StoredValue(StoredState(version: version, bytes: saved.bytes), of: actor)
-        let audit = FieldAudit()
-        let found = Holder<New>.differences(in: value, fieldsOfVersion: [], audit: audit)
-        #expect(found.allSatisfy { $0.effect == .kept })
-        guard let change = Holder<New>.changedValues(in: value, after: found, audit) else { return [] }
-        #expect(change.effect == .altered && change.severity == .note)
-        return change.fields
+        let found = Holder<New>.differences(in: value).filter { $0.effect != .kept }
+        #expect(found.allSatisfy { $0.effect == .altered && $0.severity == (version == 1 ? .problem : .note) })
+        // A turn refuses exactly what a check calls a problem.
+        let turn = try OpenedState<Holder<New>>(value.state, of: actor)
+        turn.value.coupon = "spring"
+        #expect(clusterFailure { try turn.save() } == (version == 1 && !found.isEmpty ? .incompatible : nil))
+        return found.flatMap(\.fields)
     }
 
-    @Test("a check names an enum's fallback at any depth", arguments: [0, 1] as [UInt64])
+    @Test("a check names an enum's fallback at any depth", .proves("types-8"), arguments: [0, 1] as [UInt64])
     func fallbacks(version: UInt64) throws {
         struct Line<Value: Codable & Sendable>: Codable { var count = 1, step: Value }
         struct Lenient: Codable {

@@ -10,7 +10,6 @@ private enum OrderMessage: Codable { case place(Reply<Done>) }
 
 private struct FirstOrder: DurableBehavior {
     static let kind = "order"
-    static let listsAllRemovedFields = true
     var client = ""
     var items: [String] = []
     var price = 0
@@ -23,7 +22,6 @@ private struct FirstOrder: DurableBehavior {
 
 private struct Order: DurableBehavior {
     static let kind = "order"
-    static let listsAllRemovedFields = true
     static let version = 1
     var customer = ""
     var items: [String] = []
@@ -37,7 +35,6 @@ private struct Order: DurableBehavior {
 
 private struct Invoice: DurableBehavior {
     static let kind = "invoice"
-    static let listsAllRemovedFields = true
     static let version = 1
     static let removedFields: Set<String> = ["coupon", "payments.note"]
     var payments: [Money] = []

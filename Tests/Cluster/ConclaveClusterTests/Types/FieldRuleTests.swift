@@ -26,7 +26,7 @@ private struct Renamed: Raised { var total = 0, text = "" }
     init() throws { actor = try ActorKey(kind: "order", key: "a") }
 
     private func open<Actor: Build>(_ stored: StoredState?, as type: Actor.Type) throws -> OpenedState<Actor> {
-        try OpenedState(stored, of: actor, fieldsOfVersion: type.fieldsOnceHosted([:]))
+        try OpenedState(stored, of: actor)
     }
 
     /// Runs one turn for each change, in one activation.
@@ -43,13 +43,15 @@ private struct Renamed: Raised { var total = 0, text = "" }
     }
 
     private func differences(_ stored: StoredState, as type: (some Build).Type) -> [TypeDifference] {
-        type.differences(in: StoredValue(stored, of: actor), fieldsOfVersion: type.fieldsOnceHosted([:]))
+        type.differences(in: StoredValue(stored, of: actor))
     }
 
     private func old() throws -> StoredState { try change(nil, as: Old.self, { $0.cents = 1999 }) }
 
+    /// What a writer of data format 7 has stored for `Renamed`, with the text "b" and the retained `cents`.
     private func retained() throws -> StoredState {
-        try change(old(), as: Renamed.self, { $0.text = "a" }, { $0.text = "b" })
+        let data = Data(base64Encoded: "qC4FdG90YWymDsDeG2I5HFjpoILvOB6yBXRvdGFsAAR0ZXh0pQFiBWNlbnRzgc8H")
+        return StoredState(version: 1, bytes: [UInt8](try #require(data)))
     }
 
     @Test("a corrected build gets back a field that was renamed by mistake", .proves("types-6"))
@@ -62,15 +64,14 @@ private struct Renamed: Raised { var total = 0, text = "" }
         #expect(StateLine.text(of: stored, actor, type: Renamed.self).contains("1999"))
     }
 
-    @Test("the stored form of a retained field does not change")
+    @Test("turns carry a retained field with its mark", .proves("types-6"))
     func format() throws {
-        let text = try Data(retained().bytes).base64EncodedString()
-        #expect(text == "qC4FdG90YWymDsDeG2I5HFjpoILvOB6yBXRvdGFsAAR0ZXh0pQFiBWNlbnRzgc8H")
+        let stored = try change(retained(), as: Renamed.self, { $0.text = "a" }, { $0.text = "b" })
+        #expect(try stored.bytes == retained().bytes)
     }
 
     @Test("stored retained values outlast a turn, and a corrected build reads them", .proves("types-6"))
     func storedValues() throws {
-        struct First: Build { var cents = 0, lines: [OrderForms.Line] = [] }
         struct Mistaken: Raised { var total = 0, lines: [OrderForms.RemarkedLine] = [] }
         struct Corrected: Raised { var cents = 0, total = 0, lines: [OrderForms.Line] = [] }
         struct Catching: Raised {
@@ -86,12 +87,8 @@ private struct Renamed: Raised { var total = 0, text = "" }
             enum CodingKeys: String, CodingKey { case cents, old = "cents~old" }
             var cents = "", old = 0
         }
-        let lines = try storedLines(of: "format-7-retained.txt") {
-            let first = try change(nil, as: First.self, { $0 = First(cents: 1999, lines: [.init(note: "gift")]) })
-            let renamed = try change(first, as: Mistaken.self, { $0.total = 1 })
-            let caught = try change(old(), as: Catching.self, { $0.cents = "a" })
-            return [renamed, caught].map { Data($0.bytes).base64EncodedString() }
-        }
+        // No build writes this form any longer.
+        let lines = try storedLines(of: "format-7-retained.txt") { [] }
         let states = try lines.map { StoredState(version: 1, bytes: [UInt8](try #require(Data(base64Encoded: $0)))) }
         let renamed = try open(change(states[0], as: Mistaken.self, { $0.total += 1 }), as: Corrected.self).value
         #expect(renamed.cents == 1999 && renamed.total == 2 && renamed.lines.map(\.note) == ["gift"])
@@ -99,42 +96,95 @@ private struct Renamed: Raised { var total = 0, text = "" }
         #expect(caught.old == 1999 && caught.cents == "ab")
     }
 
-    @Test("a retained field stops neither a later build nor a large state", .proves("types-6"))
+    @Test("a retained field does not seem renamed to a later build", .proves("types-6"))
     func noObstacle() throws {
         struct Later: Raised { var total = 0, text = "", tip = 0 }
         #expect(try differences(retained(), as: Later.self).map(\.severity) == [.note])
         #expect(try untypedJSON(change(retained(), as: Later.self, { $0.tip = 1 }).bytes).contains("1999"))
-        let text = String(repeating: "x", count: DurableLimit.stateBytes - 24)
-        #expect(try change(retained(), as: Renamed.self, { $0.text = text }).bytes.count <= DurableLimit.stateBytes)
-        // A repeated scan must not record the field, or idle states would seem renamed within the version.
-        var scan = try #require(FieldScan<Renamed>())
-        let paths = scan.paths
-        _ = scan.add([try retained()], skips: false)
-        #expect(scan.paths == paths)
     }
 
-    @Test("a plain removal erases its field, and the list erases a retained one", .proves("types-6"))
+    @Test("a field goes only if it is listed, and comes from a lower version", .proves("types-5", "types-6"))
     func erased() throws {
-        struct Removed: Raised { var text = "" }
+        struct Unlisted: Raised { var text = "" }
         struct Listed: Raised {
             static let removedFields: Set = ["cents"]
             var total = 0, text = ""
         }
-        struct Declared: Raised {
-            static let listsAllRemovedFields = true
-            var total = 0, text = ""
-        }
-        #expect(try untypedJSON(change(old(), as: Removed.self, { $0.text = "c" }).bytes) == #"{"text":"c"}"#)
+        let kept = try change(old(), as: Unlisted.self, { $0.text = "c" })
+        #expect(untypedJSON(kept.bytes) == #"{"text":"c","cents":1999}"#)
+        #expect(try differences(old(), as: Unlisted.self).map(\.severity) == [.doubt])
+        #expect(try untypedJSON(change(kept, as: Listed.self, { $0.text = "d" }).bytes).contains("1999"))
         for stored in try [old(), retained()] {
             #expect(try !untypedJSON(change(stored, as: Listed.self, { $0.text = "c" }).bytes).contains("1999"))
-            #expect(clusterFailure { try open(stored, as: Declared.self) } == .incompatible)
         }
+    }
+
+    @Test("a raised version refuses a field that seems renamed", .proves("types-5"))
+    func renamed() throws {
+        #expect(clusterFailure { try open(old(), as: Renamed.self) } == .incompatible)
+        #expect(clusterFailure { try Renamed.read(old(), of: actor, in: nil) } == .incompatible)
+    }
+
+    @Test("a field that is written but not read is refused only if its value would change", .proves("types-5"))
+    func overwritten() throws {
+        struct Constant: Build {
+            var cents = 1999, text = ""
+
+            init() {}
+            init(from decoder: any Decoder) throws {
+                text = try decoder.container(keyedBy: CodingKeys.self).decode(String.self, forKey: .text)
+            }
+        }
+        #expect(try untypedJSON(change(old(), as: Constant.self, { $0.text = "a" }).bytes).contains("1999"))
+        let other = try change(nil, as: Old.self, { $0.cents = 5 })
+        #expect(clusterFailure { try open(other, as: Constant.self) } == .incompatible)
+    }
+
+    @Test("a turn stores no value that its build reads back as another", .proves("types-8"))
+    func unstable() throws {
+        struct Lowering: Build {
+            var text = ""
+
+            init() {}
+            init(from decoder: any Decoder) throws {
+                text = try decoder.container(keyedBy: CodingKeys.self).decode(String.self, forKey: .text).lowercased()
+            }
+        }
+        #expect(clusterFailure { try change(nil, as: Lowering.self, { $0.text = "A" }) } == .invalid)
+        _ = try change(change(nil, as: Lowering.self, { $0.text = "a" }), as: Lowering.self, { $0.text = "b" })
+        // Another build's value can be read, and an export has it as it is stored.
+        let stored = StoredState(version: 0, bytes: try encodeDurable(["text": "A"]))
+        #expect(try Lowering.read(stored, of: actor, in: nil).text == "a")
+        #expect(StateLine.text(of: stored, actor, type: Lowering.self).contains(#""text":"A""#))
+    }
+
+    @Test("a varying default is stored by the next turn, and not read before", .proves("types-8"))
+    func varyingDefaults() throws {
+        struct Tagged: Build { var cents = 0, text = "", id = UUID() }
+        struct Lenient: Build {
+            var cents = 0, text = "", id = UUID()
+
+            init() {}
+            init(from decoder: any Decoder) throws {
+                let fields = try decoder.container(keyedBy: CodingKeys.self)
+                cents = try fields.decode(Int.self, forKey: .cents)
+                text = try fields.decode(String.self, forKey: .text)
+                id = try fields.decodeIfPresent(UUID.self, forKey: .id) ?? UUID()
+            }
+        }
+        func check<Actor: Build>(_ type: Actor.Type, _ id: (Actor) -> UUID) throws {
+            #expect(clusterFailure { try Actor.read(old(), of: actor, in: nil) } == .incompatible)
+            let opened = try open(old(), as: type)
+            let stored = try #require(try opened.saveAfterRead())
+            #expect(try id(Actor.read(stored, of: actor, in: nil)) == id(opened.value))
+        }
+        try check(Tagged.self, \.id)
+        try check(Lenient.self, \.id)
     }
 
     @Test("an optional that encode(to:) forgets is not lost", .proves("types-5"))
     func forgottenInEncoder() throws {
         struct Forgetful: Raised {
-            static let listsAllRemovedFields = true
             var cents = 0, text = "", coupon: String?
 
             func encode(to encoder: any Encoder) throws {
@@ -152,94 +202,22 @@ private struct Renamed: Raised { var total = 0, text = "" }
         #expect(clusterFailure { try Forgetful.state(importing: tree, writer: 0, dates: .refused) } == .incompatible)
     }
 
-    @Test("only a changed element of a list loses its retained field", .proves("types-6"))
-    func elements() throws {
-        struct First: Build { var lines: [OrderForms.Line] = [] }
-        struct Second: Raised { var lines: [OrderForms.RemarkedLine] = [] }
-        var stored = try change(
-            nil,
-            as: First.self,
-            { $0.lines = [.init(count: 1, note: "a"), .init(count: 2, note: "b")] }
-        )
-        stored = try change(stored, as: Second.self, { $0.lines.reverse() })
-        stored = try change(stored, as: Second.self, { $0.lines[0].count = 3 })
-        #expect(untypedJSON(stored.bytes) == #"{"lines":[{"count":3},{"count":1,"note":"a"}]}"#)
-    }
-
-    @Test("an element retains a field in whose place init(from:) puts a default", .proves("types-6"))
-    func defaultsInElements() throws {
-        struct Item: Codable, Hashable { var id = 0, cents = 0 }
-        struct Lenient: Codable, Hashable {
-            var id = 0, total = 0
-
-            init(total: Int) { self.total = total }
-            init(from decoder: any Decoder) throws {
-                let fields = try decoder.container(keyedBy: CodingKeys.self)
-                id = try fields.decode(Int.self, forKey: .id)
-                total = try fields.decodeIfPresent(Int.self, forKey: .total) ?? 0
-            }
-        }
-        struct First: Build { var list: [Item] = [], set: Set<Item> = [] }
-        struct Second: Raised { var list: [Lenient] = [], set: Set<Lenient> = [] }
-        var stored = try change(nil, as: First.self) {
-            $0.list = [Item(cents: 7), Item(cents: 8)]
-            $0.set = Set((1...9).map { Item(id: $0, cents: 11 * $0) })
-        }
-        stored = try change(stored, as: Second.self, { $0.list.insert(Lenient(total: 5), at: 0) })
-        let json = untypedJSON(stored.bytes)
-        #expect(json.contains(#"[{"id":0,"total":5},{"id":0,"total":0,"cents":7},{"id":0,"total":0,"cents":8}]"#))
-        for id in 1...9 { #expect(json.contains(#"{"id":\#(id),"total":0,"cents":\#(11 * id)}"#)) }
-    }
-
-    @Test("an element retains a value whose error the type catches", .proves("types-6"))
-    func caughtErrorInElements() throws {
-        struct Line: Codable { var count = 1, note = OrderForms.CaughtError.Step() }
-        struct First: Build { var lines: [OrderForms.Line] = [], text = "" }
-        struct Second: Raised { var lines: [Line] = [], text = "" }
-        var stored = try change(nil, as: First.self, { $0.lines = [.init(note: "a")] })
-        stored = try change(stored, as: Second.self, { $0.text = "b" })
-        #expect(untypedJSON(stored.bytes) == #"{"lines":[{"count":1,"note":0,"note~old":"a"}],"text":"b"}"#)
-    }
-
-    @Test("a changed entry of a dictionary retains its field", .proves("types-6"))
-    func entries() throws {
-        struct First: Build { var named: [String: OrderForms.Line] = [:], paired: [Bool: OrderForms.Line] = [:] }
-        struct Second: Raised {
-            var named: [String: OrderForms.RemarkedLine] = [:], paired: [Bool: OrderForms.RemarkedLine] = [:]
-        }
-        var stored = try change(nil, as: First.self, { $0.named["a"] = .init() }, { $0.paired[true] = .init() })
-        stored = try change(stored, as: Second.self, { $0.named["a"]?.count = 2 }, { $0.paired[true]?.count = 2 })
-        #expect(untypedJSON(stored.bytes).ranges(of: #"{"count":2,"note":"fragile"}"#).count == 2)
-    }
-
     @Test("an operator edits a state with a retained field in the form of the build", .proves("types-6"))
     func edited() throws {
-        struct First: Build { var lines = [OrderForms.Line()], cents = 0 }
-        struct Second: Raised { var lines: [OrderForms.RemarkedLine] = [], cents = 0 }
-        let stored = try change(change(nil, as: First.self, { $0.cents = 6 }), as: Second.self, { $0.cents = 7 })
-        let json = try #require(Second.editableJSON(of: stored, actor))
-        let tree = try JSONTree(parsing: Array(json.replacing("7", with: "8").utf8))
-        let new = try Second.state(from: tree, replacing: stored, mayOpen: true, of: actor, fieldsOfVersion: [])
-        #expect(untypedJSON(new.state.bytes) == #"{"lines":[{"count":1,"note":"fragile"}],"cents":8}"#)
+        let json = try #require(Renamed.editableJSON(of: try retained(), actor))
+        let tree = try JSONTree(parsing: Array(json.replacing("0", with: "8").utf8))
+        let new = try Renamed.state(from: tree, replacing: retained(), mayOpen: true, of: actor)
+        #expect(untypedJSON(new.state.bytes) == #"{"total":8,"text":"b","cents":1999}"#)
     }
 
     @Test("a read does not encode a state for its retained field")
     func readsOnlyDecode() throws {
         struct Reader: Raised {
-            var total: Int?, text = ""
+            var total = 0, text = ""
 
             func encode(to encoder: any Encoder) { Issue.record("the read has encoded the state") }
         }
-        #expect(try [old(), retained()].map { try Reader.read($0, of: actor, recorded: []).text } == ["", "b"])
-    }
-
-    @Test("a value whose error the type catches is retained under another name", .proves("types-6"))
-    func caughtError() throws {
-        struct Lenient: Raised { var cents = 0, text = OrderForms.CaughtError.Step() }
-        var stored = try change(nil, as: Old.self, { $0.text = "open" })
-        stored = try change(stored, as: Lenient.self, { $0.cents = 1 }, { $0.text.number = 2 })
-        stored = try change(stored, as: Lenient.self, { $0.cents = 3 })
-        #expect(untypedJSON(stored.bytes) == #"{"cents":3,"text":2,"text~old":"open"}"#)
+        #expect(try Reader.read(retained(), of: actor, in: nil).text == "b")
     }
 
     @Test("an import drops what a turn would, and no converted or derived field", .proves("types-7"))
@@ -250,7 +228,6 @@ private struct Renamed: Raised { var total = 0, text = "" }
         }
         struct Converting: Raised {
             enum Key: CodingKey { case cents, total, double, rest }
-            static let listsAllRemovedFields = true
             static let removedFields: Set = ["rest.stock.note"]
             var total = 0, rest = Rest()
 
@@ -276,14 +253,13 @@ private struct Renamed: Raised { var total = 0, text = "" }
         let (state, dropped) = try Converting.state(importing: tree, writer: 0, dates: .refused)
         #expect(dropped == ["rest.stock.note"])
         #expect(try open(state, as: Converting.self).value.total == 4)
-        #expect(try Renamed.state(importing: tree, writer: 0, dates: .refused).dropped == ["cents", "double", "rest"])
+        #expect(clusterFailure { try Renamed.state(importing: tree, writer: 0, dates: .refused) } == .incompatible)
     }
 
     @Test("a refusal shows the declaration to write, or names the newer build")
     func remedies() throws {
         struct First: Build { var lines: [OrderForms.Line] = [] }
         struct Second: Raised {
-            static let listsAllRemovedFields = true
             var lines: [OrderForms.BareLine] = []
         }
         let stored = try change(nil, as: First.self, { $0.lines = [.init(note: "a")] })
@@ -296,11 +272,9 @@ private struct Renamed: Raised { var total = 0, text = "" }
         for text in ["newer build", "raise `version` and list"] { #expect(error?.description.contains(text) == true) }
     }
 
-    @Test("an import rounds no number of a type that lists all removed fields")
+    @Test("an import rounds no number")
     func roundedNumbers() throws {
-        struct Plain: Raised { var share: Float = 0, sums: [Double] = [] }
         struct Declared: Raised {
-            static let listsAllRemovedFields = true
             var share: Float = 0, sums: [Double] = []
         }
         for writer: UInt64 in [0, 1] {
@@ -308,7 +282,6 @@ private struct Renamed: Raised { var total = 0, text = "" }
                 let tree = try JSONTree(parsing: Array(json.utf8))
                 let reason = clusterFailure { try Declared.state(importing: tree, writer: writer, dates: .refused) }
                 #expect(reason == .incompatible)
-                #expect(try Plain.state(importing: tree, writer: writer, dates: .refused).dropped.isEmpty)
             }
             for json in [#"{"share":0.10,"sums":[1.0,0.1]}"#, #"{"share":4294967296,"sums":[1152921504606846976]}"#] {
                 let tree = try JSONTree(parsing: Array(json.utf8))
@@ -317,12 +290,10 @@ private struct Renamed: Raised { var total = 0, text = "" }
         }
     }
 
-    @Test("a replacement rounds no number of a type that lists all removed fields")
+    @Test("a replacement rounds no number")
     func roundedReplacement() throws {
         struct First: Build { var share = 0 }
-        struct Plain: Raised { var share: Float = 0 }
         struct Declared: Raised {
-            static let listsAllRemovedFields = true
             var share: Float = 0
         }
         // A Float can read only the first state.
@@ -331,36 +302,35 @@ private struct Renamed: Raised { var total = 0, text = "" }
             func failure(_ number: String, as type: (some Build).Type) throws -> ClusterError.Reason? {
                 let tree = try JSONTree(parsing: Array(#"{"share":\#(number)}"#.utf8))
                 return clusterFailure {
-                    try type.state(from: tree, replacing: stored, mayOpen: true, of: actor, fieldsOfVersion: [])
+                    try type.state(from: tree, replacing: stored, mayOpen: true, of: actor)
                 }
             }
             #expect(try failure("1707954127790", as: Declared.self) == .incompatible)
-            #expect(try failure("1707954127790", as: Plain.self) == nil)
             #expect(try failure("0.10", as: Declared.self) == nil)
         }
     }
 
-    @Test("removed fields in an Array lose no value, and the refusal shows the type", .proves("types-5"))
+    @Test("removed fields in an Array lose no value, and a check shows the type", .proves("types-5"))
     func listedInArray() throws {
         struct Declared: Raised {
-            static let listsAllRemovedFields = true
             static let removedFields = ["cents"]
             var text = ""
         }
-        let error = #expect(throws: ClusterError.self) { _ = try open(old(), as: Declared.self) }
-        #expect(error?.description.contains(#"removedFields: Set<String> = ["cents"]"#) == true)
+        #expect(try untypedJSON(change(old(), as: Declared.self, { $0.text = "a" }).bytes).contains("1999"))
+        let remedy = try #require(try differences(old(), as: Declared.self).first).remedy
+        #expect(remedy.contains(#"removedFields: Set<String> = ["cents"]"#))
     }
 
     @Test("the checks report a default that varies, and an integer that became a date", .proves("types-8"))
     func altered() throws {
         struct Tagged: Build { var cents = 0, text = "", id = UUID(), tags = Set(0..<20), other: UUID? = UUID() }
         struct Dated: Build {
-            static let listsAllRemovedFields = true
             var cents = Date.distantPast, text = ""
         }
         let found = try differences(old(), as: Tagged.self) + differences(old(), as: Dated.self)
         #expect(found.map(\.fields) == [["id"], ["cents"]] && found.allSatisfy { $0.effect == .altered })
-        #expect(found.map(\.severity) == [.note, .problem])
+        #expect(found.map(\.severity) == [.problem, .problem])
+        #expect(clusterFailure { try open(old(), as: Dated.self) } == .incompatible)
         #expect(try differences(change(old(), as: Tagged.self, { $0.text = "a" }), as: Tagged.self).isEmpty)
     }
 }
@@ -368,6 +338,7 @@ private struct Renamed: Raised { var total = 0, text = "" }
 #if os(Linux)
     private struct Trapping: Raised {
         static let traps = Atomic(0)
+        static let removedFields: Set = ["text"]
         var cents = 0
 
         init() {}

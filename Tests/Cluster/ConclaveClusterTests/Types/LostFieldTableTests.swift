@@ -6,7 +6,6 @@ import Testing
 @testable import ConclaveCluster
 
 private typealias Forms = OrderForms
-private typealias Undeclared = OrderForms.Undeclared
 
 private enum Answer: Equatable {
     /// The path accepts the order, and names these stored fields as lost or changed.
@@ -28,16 +27,11 @@ private struct Exception {
     /// JSON passes through the type, so it cannot carry a field that the type does not know.
     static func unknownInJSON(_ path: OrderPath, _ word: String) -> Self { Self(path: path, answer: .refuses([word])) }
 
+    /// A check and the plan of a replacement show a value that decoding changes. A turn does not overwrite it.
+    static func refusedByTurn(_ word: String) -> Self { Self(path: .turn, answer: .refuses([word])) }
+
     /// The operator edits the stored form, so the error names the field that this form lacks.
     static func missingInEdit(_ word: String) -> Self { Self(path: .repair, answer: .refuses([word])) }
-
-    /// Only a turn retains a value. A check and an import name it, and a migration skips the order.
-    static func retained(_ field: String, _ word: String) -> [Self] {
-        [
-            Self(path: .start, answer: .names([field])), Self(path: .importing, answer: .names([field])),
-            Self(path: .migration, answer: .refuses([word])),
-        ]
-    }
 }
 
 private struct Change: CustomTestStringConvertible {
@@ -61,21 +55,21 @@ private struct Change: CustomTestStringConvertible {
     var testDescription: String { "\(writer) to \(form)" }
 
     /// The changes of a state in *Changing your types*, and their likely mistakes.
-    static let declared: [Change] = [
+    static let all: [Change] = [
         Change(to: Forms.Added.self, .names([])),
         Change(from: Forms.Added.self, to: Forms.First.self, .names([]), but: [.unknownInJSON(.importing, "tag")]),
         Change(to: Forms.AddedToLines.self, .names([])),
         Change(to: Forms.RequiredInLines.self, .refuses(["weight"])),
-        Change(from: Forms.OptionalStep.self, to: Forms.First.self, .names([])),
+        Change(from: Forms.OptionalStep.self, to: Forms.RequiredStep.self, .names([])),
         Change(to: Forms.Removed.self, .names(["lines.note", "step"]), but: [.intended]),
         Change(to: Forms.RemovedInVersion.self, .names([]), but: [.unknownInJSON(.importing, "step")]),
-        Change(to: Forms.Unlisted.self, .refuses(["step"])),
-        Change(to: Forms.UnlistedInLines.self, .refuses(["note"])),
+        Change(to: Forms.Unlisted.self, .names([]), but: [.unknownInJSON(.importing, "step")]),
+        Change(to: Forms.UnlistedInLines.self, .names([]), but: [.unknownInJSON(.importing, "note")]),
         Change(to: Forms.Renamed.self, .names([])),
         Change(to: Forms.RenamedInVersion.self, .refuses(["step"]), but: [.missingInEdit("stage")]),
         Change(to: Forms.RenamedAndRaised.self, .refuses(["amount"]), but: [.missingInEdit("total")]),
         Change(to: Forms.RenamedInLines.self, .refuses(["note"])),
-        Change(to: Forms.ForgottenKey.self, .refuses(["step"])),
+        Change(to: Forms.ForgottenKey.self, .names([]), but: [.unknownInJSON(.importing, "step")]),
         Change(to: Forms.ForgottenInDecoder.self, .refuses(["step"])),
         Change(to: Forms.ForgottenInEncoder.self, .refuses(["step"])),
         Change(to: Forms.Converted.self, .names(["step"]), but: [.intended, .readByImport]),
@@ -84,30 +78,8 @@ private struct Change: CustomTestStringConvertible {
         Change(to: Forms.ConvertedCase.self, .names(["step"]), but: [.readByImport]),
         Change(to: Forms.RenamedCase.self, .refuses(["step"])),
         Change(to: Forms.WithoutCase.self, .refuses(["step"])),
-        Change(to: Forms.Fallback.self, .names(["step"]), but: [.readByImport]),
+        Change(to: Forms.Fallback.self, .names(["step"]), but: [.readByImport, .refusedByTurn("step")]),
         Change(from: Forms.TagList.self, to: Forms.TagSet.self, .names(["tags"]), but: [.readByImport]),
-    ]
-
-    static let undeclared: [Change] = [
-        Change(to: Undeclared<Forms.Removed>.self, .names(["lines.note", "step"]), but: [.intended]),
-        Change(to: Undeclared<Forms.Unlisted>.self, .names(["step"])),
-        Change(
-            to: Undeclared<Forms.UnlistedInLines>.self,
-            .names(["lines.note"]),
-            but: [.unknownInJSON(.repair, "note")]
-        ),
-        Change(to: Undeclared<Forms.ForgottenInDecoder>.self, .names(["step"])),
-        Change(to: Undeclared<Forms.ForgottenInEncoder>.self, .names(["step"])),
-        Change(
-            to: Undeclared<Forms.RenamedAndRaised>.self,
-            .names([]),
-            but: Exception.retained("amount", "amount") + [.missingInEdit("total")]
-        ),
-        Change(
-            to: Undeclared<Forms.RenamedInLines>.self,
-            .names([]),
-            but: Exception.retained("lines.note", "note") + [.unknownInJSON(.repair, "note")]
-        ),
     ]
 }
 
@@ -172,7 +144,7 @@ extension OrderDeployment {
 
     @Test(
         "a turn, a check, a plan, an import and a replacement name the same fields",
-        arguments: Change.declared + Change.undeclared
+        arguments: Change.all
     )
     private func sameFields(change: Change) throws { try check(change.writer, change.form, change) }
 }

@@ -4,7 +4,6 @@ import ConclaveCluster
 protocol OrderForm: Codable, Sendable {
     static var version: Int { get }
     static var removedFields: Set<String> { get }
-    static var listsAllRemovedFields: Bool { get }
     /// The stored path of `amount`.
     static var path: String { get }
 
@@ -16,7 +15,6 @@ protocol OrderForm: Codable, Sendable {
 extension OrderForm {
     static var version: Int { 0 }
     static var removedFields: Set<String> { [] }
-    static var listsAllRemovedFields: Bool { true }
     static var path: String { "amount" }
 }
 
@@ -137,32 +135,12 @@ enum OrderForms {
 
     struct WithoutCase: OrderForm { var visits = 0, amount = 0, step = RenamedCase.Step.opened, lines = [Line()] }
     struct OptionalStep: OrderForm { var visits = 0, amount = 0, step: String?, lines = [Line()] }
+    struct RequiredStep: RaisedOrderForm { var visits = 0, amount = 0, step = "open", lines = [Line()] }
     struct TagList: OrderForm { var visits = 0, amount = 0, tags = ["gift", "gift"] }
     struct TagSet: RaisedOrderForm { var visits = 0, amount = 0, tags = Set<String>() }
-
-    /// The same build without `listsAllRemovedFields`.
-    struct Undeclared<Form: OrderForm>: OrderForm {
-        static var version: Int { Form.version }
-        static var removedFields: Set<String> { Form.removedFields }
-        static var listsAllRemovedFields: Bool { false }
-
-        private var form = Form()
-        var visits: Int {
-            get { form.visits }
-            set { form.visits = newValue }
-        }
-        var amount: Int {
-            get { form.amount }
-            set { form.amount = newValue }
-        }
-
-        init() {}
-        init(from decoder: any Decoder) throws { form = try Form(from: decoder) }
-        func encode(to encoder: any Encoder) throws { try form.encode(to: encoder) }
-    }
 }
 
-/// A durable agent, and so a durable actor, that lists all its removed fields unless its form is `Undeclared`.
+/// A durable agent, and so a durable actor.
 struct ListingOrder<Form: OrderForm>: DurableAgentState {
     struct Visit: AgentFunction {
         static var name: String { "visit" }
@@ -178,7 +156,6 @@ struct ListingOrder<Form: OrderForm>: DurableAgentState {
     static var kind: String { "order" }
     static var version: Int { Form.version }
     static var removedFields: Set<String> { Form.removedFields }
-    static var listsAllRemovedFields: Bool { Form.listsAllRemovedFields }
     static var functions: [any AgentFunction<Self>.Type] { [Visit.self] }
 
     var form = Form()

@@ -12,7 +12,7 @@ extension Build {
 
     static func turn(_ stored: StoredState?, _ change: (inout Self) -> Void) throws -> StoredState {
         let actor = try ActorKey(kind: kind, key: "17")
-        let opened = try OpenedState<Self>(stored, of: actor, fieldsOfVersion: fieldsOnceHosted([:]))
+        let opened = try OpenedState<Self>(stored, of: actor)
         change(&opened.value)
         return try #require(try opened.save())
     }
@@ -28,7 +28,8 @@ private struct BuildC: Build {
 
 private struct BuildD: Build {
     static let version = 1
-    var customer = "", lines: [OrderForms.Line] = [], coupon: String?, email = ""
+    static let removedFields: Set = ["email"]
+    var client = "", lines: [OrderForms.BareLine] = [], coupon: String?
 }
 
 /// The steps of *How stored types evolve*.
@@ -50,8 +51,8 @@ private struct BuildD: Build {
         #expect(untypedJSON(removed.bytes) == #"{"client":"Ada","lines":[],"email":"ada@example.com"}"#)
         #expect(clusterFailure { try BuildA.turn(newer) { $0.lines[0].count = 2 } } == .incompatible)
 
-        let raised = try BuildD.turn(removed) { $0.email = "" }
-        #expect(untypedJSON(raised.bytes) == #"{"customer":"","lines":[],"email":"","client":"Ada"}"#)
+        let raised = try BuildD.turn(newer) { $0.client = "Eve" }
+        #expect(untypedJSON(raised.bytes) == #"{"client":"Eve","lines":[{"count":1,"note":"gift"}]}"#)
         #expect(clusterFailure { try BuildA.turn(raised) { $0.coupon = "spring" } } == .incompatible)
     }
 }

@@ -51,21 +51,21 @@ private struct Row: CustomTestStringConvertible {
         ),
         Row(form: OrderForms.Removed.self, upgrade: .keeps([])),
         Row(form: OrderForms.RemovedInVersion.self, upgrade: .keepsUnknown("step"), rollback: .keeps(["fragile"])),
-        Row(form: OrderForms.Unlisted.self, upgrade: .refuses("'step'")),
-        Row(form: OrderForms.UnlistedInLines.self, upgrade: .refuses("note'")),
+        Row(form: OrderForms.Unlisted.self, upgrade: .keepsUnknown("step")),
+        Row(form: OrderForms.UnlistedInLines.self, upgrade: .keepsUnknown("note")),
         Row(form: OrderForms.Renamed.self, upgrade: .keeps(), rollback: .keeps()),
         Row(
             form: OrderForms.RenamedInVersion.self,
             upgrade: .refusesToDecode("step"),
             rollback: .refusesToDecode("stage")
         ),
-        Row(form: OrderForms.RenamedAndRaised.self, upgrade: .refuses("'amount'"), rollback: .refuses("version 1")),
-        Row(form: OrderForms.RenamedInLines.self, upgrade: .refuses("note'")),
-        Row(form: OrderForms.ForgottenKey.self, upgrade: .refuses("'step'")),
+        Row(form: OrderForms.RenamedAndRaised.self, upgrade: .refuses("amount"), rollback: .refuses("version 1")),
+        Row(form: OrderForms.RenamedInLines.self, upgrade: .refuses("note")),
+        Row(form: OrderForms.ForgottenKey.self, upgrade: .keepsUnknown("step")),
         Row(form: OrderForms.ForgottenInDecoder.self, upgrade: .refuses("'step'")),
         Row(form: OrderForms.Converted.self, upgrade: .keeps()),
         Row(form: OrderForms.Retyped.self, upgrade: .refuses("step")),
-        Row(form: OrderForms.CaughtError.self, upgrade: .refuses("'step'")),
+        Row(form: OrderForms.CaughtError.self, upgrade: .refuses("step")),
         Row(form: OrderForms.ConvertedCase.self, upgrade: .keeps()),
         Row(form: OrderForms.RenamedCase.self, upgrade: .refuses("step")),
     ]
@@ -146,7 +146,7 @@ private struct Row: CustomTestStringConvertible {
 
     @Test("a state in this build's form replaces none that has an unlisted field", .proves("types-5"))
     func replacements() throws {
-        let world = try OrderDeployment<OrderForms.UnlistedInLines>(after: OrderForms.First.self)
+        let world = try OrderDeployment<OrderForms.RenamedInLines>(after: OrderForms.First.self)
         let repairs = world.cluster.durableRepairs
         let json = #"{"visits":1,"amount":1,"step":"","lines":[{"count":1}]}"#
         for isImport in [true, false] {

@@ -141,7 +141,7 @@ private final class Shop: Sendable {
         try simulation.advance(by: .seconds(3))
         let lines = try states.enumerated().map { index, value in
             let actor = try ActorKey(kind: "order", key: "\(index)")
-            let opened = try OpenedState<Stored>(nil, of: actor, fieldsOfVersion: [0])
+            let opened = try OpenedState<Stored>(nil, of: actor)
             opened.value = value
             let bytes = try opened.save()?.bytes ?? encodeDurable(value)
             return StateLine.text(of: StoredState(version: version, bytes: bytes), actor, type: nil)
@@ -183,7 +183,7 @@ private final class Shop: Sendable {
             (Changed<RenamedNested>.self, nil, ["'address.city'", "lacks 'address.town'"]),
             (Changed<RenamedInList>.self, nil, [#""article" is missing at items[0]"#, "'sku'", "CodingKeys"]),
             (Changed<Retyped>.self, nil, ["expected a string, found an integer at cents", "init(from:)"]),
-            (Changed<Lenient>.self, nil, ["cannot be changed", "'cents'"]),
+            (Changed<Lenient>.self, nil, ["nor can keep", "'cents'"]),
             (Changed<WithoutCase>.self, "1", [#"no case "refunded" at step"#, "enum case"]),
             (Changed<WithoutRawCase>.self, "2", ["mark at currency"]),
             (Changed<RequiredInDictionary>.self, "3", [#""weight" is missing"#, "optional"]),
@@ -192,7 +192,6 @@ private final class Shop: Sendable {
             let finding = try #require(try shop.check(type).problems.first, "\(type)")
             #expect(finding.effect == .refused && finding.key == key ?? finding.key, "\(finding)")
             #expect(words.allSatisfy { finding.description.contains($0) }, "\(finding)")
-            guard type != Changed<Lenient>.self else { continue }
             #expect(throws: ClusterError.self) { _ = try shop.servers.state(of: type, key: finding.key) }
         }
     }
@@ -247,16 +246,18 @@ private final class Shop: Sendable {
         }
     }
 
-    @Test("the log warns of an enum's fallback, and the build still starts")
+    @Test("a build with an enum's fallback for a stored case does not start")
     func fallback() throws {
         struct Older: Build {
-            static let listsAllRemovedFields = true
             var currency = OrderForms.Fallback.Step.unknown
         }
         let shop = try Shop([Stored()])
         let cluster = try shop.cluster
-        try shop.simulation.run { try await cluster.requireCompatibleTypes([Older.self]) }
-        #expect(shop.texts(from: .warning).count { $0.contains("overwrites them: 'currency'") } == 1)
+        let reason = clusterFailure {
+            try shop.simulation.run { try await cluster.requireCompatibleTypes([Older.self]) }
+        }
+        #expect(reason == .incompatible)
+        #expect(shop.texts(from: .warning).count { $0.contains("overwrite them: 'currency'") } == 1)
     }
 
     @Test("a check finds duplicates in a state that has no other new value")
@@ -304,7 +305,7 @@ private final class Shop: Sendable {
         #expect(try shop.check(Raised<Older>.self).findings.map(\.isProblem) == [false])
         for type in [Raised<Renamed>.self, Raised<Lenient>.self] as [any DurableBehavior.Type] {
             let finding = try #require(try shop.check(type).problems.first)
-            #expect(finding.effect == .dropped && finding.fields.contains("cents"))
+            #expect(finding.effect == .refused && finding.fields.contains("cents"))
         }
         #expect(try shop.check(Listed.self).findings.isEmpty)
     }
@@ -373,7 +374,7 @@ private final class Shop: Sendable {
             }
         }
 
-        @Test("a trap in the search for changed values is no problem, and hides none")
+        @Test("a state whose encoding traps is a finding, and ends no process")
         func trapInEncoder() async {
             await #expect(processExitsWith: .success) {
                 struct Trapping: Build {
@@ -399,8 +400,7 @@ private final class Shop: Sendable {
                     timeout: .seconds(120)
                 )
                 let report = try await cluster.checkTypes([Trapping.self])
-                precondition(report.findings.map(\.effect) == [.refused, .unchecked], "\(report)")
-                precondition(report.problems.map(\.key) == [actors[2].key.text], "\(report)")
+                precondition(report.problems.map(\.key) == [actors[0].key.text], "\(report)")
                 await cluster.system.shutdown()
             }
         }

@@ -95,7 +95,7 @@ private struct Notebook: DurableBehavior {
                 against: path(name)
             )
             let expected: Set = [
-                "order state dropped cents", "order timer refused remind.note", "order job outcome refused ",
+                "order state kept cents", "order timer refused remind.note", "order job outcome refused ",
                 "ledger send refused ", "charge job input refused euros",
             ]
             let found = next.problems.map { "\($0.kind) \($0.subject) \($0.effect) \($0.fields.joined())" }
@@ -106,7 +106,7 @@ private struct Notebook: DurableBehavior {
         #expect(try contents() == before)
     }
 
-    @Test("a report notes each state whose value decoding changes")
+    @Test("a report names each state whose value decoding changes")
     func changedValues() async throws {
         struct Clamping: DurableBehavior {
             static let kind = "order"
@@ -118,8 +118,20 @@ private struct Notebook: DurableBehavior {
         }
         await (try openShop()).shutdown()
         let report = try TypeReport(checking: [Clamping.self, Ledger.self], jobs: [Charge.self], against: path("data"))
-        #expect(report.problems.isEmpty)
-        #expect(report.findings.map { "\($0.effect) \($0.fields.joined()) \($0.count)" } == ["altered cents 2"])
+        #expect(report.problems.map { "\($0.effect) \($0.fields.joined()) \($0.count)" } == ["altered cents 2"])
+    }
+
+    @Test("a report names a changed value of init()", .proves("migration-4"))
+    func changedDefault() async throws {
+        struct Generous: DurableBehavior {
+            static let kind = "order"
+            var cents = 500
+
+            func receive(_ message: consuming Order.Message, _ turn: inout Turn<Self>) {}
+        }
+        await (try openShop()).shutdown()
+        let report = try TypeReport(checking: [Generous.self, Ledger.self], jobs: [Charge.self], against: path("data"))
+        #expect(report.problems.map(\.fields) == [["cents"]] && "\(report)".contains(#"init() of "order""#))
     }
 
     @Test("data that cannot be read whole is an error, and never an empty report", .proves("types-3"))

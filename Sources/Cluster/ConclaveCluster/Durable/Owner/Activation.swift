@@ -22,9 +22,9 @@ class Activation: @unchecked Sendable {
 
 /// What a server needs to run the actors of one kind.
 struct HostedKind: Sendable {
-    let fields: KindFields
+    let fields: BuildFields
     /// Runs no code of the user: the first turn decodes the state.
-    let activate: @Sendable (ActorKey, StoredState?, _ fieldsOfVersion: Set<UInt64>) -> Activation
+    let activate: @Sendable (ActorKey, StoredState?) -> Activation
 }
 
 /// Destroys decoded values, and stops. A value may hold an object whose `deinit` is the user's code.

@@ -8,7 +8,7 @@ struct KindOffers {
     private let times: LeaseTimes
     /// The kinds that this server hosts, sorted.
     private(set) var kinds: [ClusterName] = []
-    private var fields: [ClusterName: KindFields] = [:]
+    private var fields: [ClusterName: BuildFields] = [:]
     /// The membership whose `host` command was applied, by kind.
     private var recorded: [ClusterName: UInt64] = [:]
     /// When each kind may be offered again.
@@ -22,7 +22,7 @@ struct KindOffers {
         return kinds.allSatisfy { recorded[$0] == membership.epoch }
     }
 
-    mutating func add(_ kind: ClusterName, _ fields: KindFields) {
+    mutating func add(_ kind: ClusterName, _ fields: BuildFields) {
         kinds = (kinds + [kind]).sorted()
         self.fields[kind] = fields
     }
@@ -36,7 +36,9 @@ struct KindOffers {
             guard let fields = fields[kind] else { preconditionFailure("a hosted kind has no fields") }
             if known[kind] != nil || known.count < DurableLimit.kinds {
                 offersAt[kind] = now + times.proposalRetry
-                effects.append(.offer(kind, memberEpoch: membership.epoch, fields))
+                // The replica has this membership, and so all that earlier processes have recorded.
+                let additions = fields.additions(to: known[kind]?.fields ?? [:])
+                effects.append(.offer(kind, memberEpoch: membership.epoch, additions))
             } else {
                 offersAt[kind] = now + times.refusalRetry
                 let text = "\(kind) does not run: a cluster has at most \(DurableLimit.kinds) durable kinds"

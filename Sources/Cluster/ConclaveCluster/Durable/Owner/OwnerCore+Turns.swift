@@ -114,12 +114,7 @@ extension OwnerCore {
         }
         guard !plan.inputs.isEmpty else { return hold([], in: slot) }
         let activation =
-            gates[activation: slot].take()
-            ?? kind.activate(
-                id.actor,
-                gates[slot].latestState(over: loaded.state),
-                owned.content.shards.kinds[id.actor.kind]?.fields[kind.fields.version] ?? []
-            )
+            gates[activation: slot].take() ?? kind.activate(id.actor, gates[slot].latestState(over: loaded.state))
         if loaded.hasRequests {
             gates[requests: slot] = loaded.filter
             for call in gates[slot].held.compactMap(\.call) + plan.inputs.compactMap(\.call) {

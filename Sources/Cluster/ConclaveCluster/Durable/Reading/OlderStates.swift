@@ -8,21 +8,20 @@ struct OlderStates {
     private static let overheadBytes = 64
 
     private var reader: ShardReader
-    private let versions: Range<UInt64>
+    private let version: UInt64
     private let after: ActorKey?
     private var held: [Found] = []
     private var hasReadAll = false
 
     init(
         of kind: ClusterName,
-        from lowest: UInt64 = 0,
         below version: UInt64,
         after: ActorKey? = nil,
         in directory: DurableDirectory,
         timeout: Duration
     ) {
         reader = ShardReader(kind, from: after?.shard.index ?? 0, onlyStates: true, in: directory, timeout: timeout)
-        versions = lowest..<version
+        self.version = version
         self.after = after
     }
 
@@ -48,7 +47,7 @@ struct OlderStates {
     private mutating func hold(_ shard: KeyedParts) {
         let last = after?.shard == shard.id ? after?.key : nil
         var older: [Found] = []
-        for (key, state) in shard.states where versions.contains(state.version) && last.map({ $0 < key }) != false {
+        for (key, state) in shard.states where state.version < version && last.map({ $0 < key }) != false {
             older.append((ActorKey(key, in: shard.id), state))
         }
         held += older.sorted { $0.actor.key < $1.actor.key }

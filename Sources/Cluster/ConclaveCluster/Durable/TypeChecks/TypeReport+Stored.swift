@@ -38,7 +38,6 @@ extension TypeReport {
 private struct FullCheck {
     private var types: [ClusterName: any DurableBehavior.Type] = [:]
     private var inputs: [ClusterName: any Codable.Type] = [:]
-    private var fields: [ClusterName: Set<UInt64>] = [:]
     private var lists: [ClusterName: FindingList] = [:]
 
     mutating func add(_ type: any DurableBehavior.Type) throws(ClusterError) {
@@ -52,7 +51,6 @@ private struct FullCheck {
     }
 
     mutating func findings(in table: DurableTable) -> [TypeReport.Finding] {
-        for (kind, type) in types { fields[kind] = type.fieldsOnceHosted(table.map.kinds[kind]?.fields ?? [:]) }
         for id in table.shards.keys.sorted() {
             let shard = KeyedParts(id, in: table)
             for key in Set(shard.states.keys).union(shard.inboxes.keys).sorted() {
@@ -61,7 +59,8 @@ private struct FullCheck {
         }
         let jobs = table.jobs.records.values.flatMap(\.values)
         for record in jobs.sorted(by: { $0.job.number < $1.job.number }) { check(record) }
-        return lists.sorted { $0.key < $1.key }.flatMap { $0.value.entries.map(\.finding) }
+        let initial = types.compactMap { kind, type in Self.finding(forDefaultsOf: type, kind: kind, in: table) }
+        return initial + lists.sorted { $0.key < $1.key }.flatMap { $0.value.entries.map(\.finding) }
     }
 
     private mutating func check(_ actor: ActorKey, _ state: StoredState?, _ inbox: Inbox?) {
@@ -87,15 +86,23 @@ private struct FullCheck {
 
     private mutating func check(_ value: StoredValue) {
         let kind = value.actor.kind
-        let audit = FieldAudit()
-        var differences =
+        let differences =
             if let input = inputs[kind] {
                 TypeDifference.all(in: value.bytes, as: input)
             } else {
-                types[kind]?.differences(in: value, fieldsOfVersion: fields[kind] ?? [], audit: audit) ?? [.unnamed]
+                types[kind]?.differences(in: value) ?? [.unnamed]
             }
-        if let change = types[kind]?.changedValues(in: value, after: differences, audit) { differences.append(change) }
         for difference in differences { lists[kind, default: FindingList(isForTest: true)].add(difference, in: value) }
+    }
+
+    private static func finding<Actor: DurableBehavior>(
+        forDefaultsOf type: Actor.Type,
+        kind: ClusterName,
+        in table: DurableTable
+    ) -> TypeReport.Finding? {
+        guard let record = table.map.kinds[kind]?.fields[UInt64(clamping: Actor.version)] else { return nil }
+        var initial = InitialValue { Actor() }
+        return TypeReport.Finding(changedDefaults: initial.changedFields(since: record) { Actor() }, of: Actor.kind)
     }
 
     private static func ambiguity(_ kind: String) -> ClusterError {

@@ -16,12 +16,12 @@ public struct TypeReport: Hashable, Sendable, CustomStringConvertible {
 
         /// The build refuses the value, or each change of it. The value stays stored.
         public static let refused = Self(description: "refused")
-        /// The build uses the value, and loses some of its fields.
+        /// The build uses a message or a job, and loses some of its fields.
         public static let dropped = Self(description: "dropped")
         /// The build keeps fields that it does not know, as it does after a rollback.
         public static let kept = Self(description: "kept")
         /// The build sees a value that was not stored: a default that varies, a number that it takes for a date, or
-        /// a value that decoding and encoding change, such as an enum's fallback.
+        /// a value that decoding and encoding change, such as an enum's fallback. Or its `init()` has changed.
         public static let altered = Self(description: "altered")
         /// The check has no type for the value, or has reached its limit.
         public static let unchecked = Self(description: "unchecked")
@@ -50,7 +50,7 @@ public struct TypeReport: Hashable, Sendable, CustomStringConvertible {
     public struct Finding: Hashable, Sendable, CustomStringConvertible {
         /// ``DurableBehavior/kind``, or ``DurableJob/kind`` for the input of a job.
         public let kind: String
-        /// The key of the first value.
+        /// The key of the first value. Empty if the finding concerns the values of `init()`.
         public let key: String
         /// What that value is.
         public let subject: Subject
@@ -69,6 +69,7 @@ public struct TypeReport: Hashable, Sendable, CustomStringConvertible {
 
         /// One line with the key, the fields and the remedy. It is safe for a terminal.
         public var description: String {
+            guard !key.isEmpty else { return "init() of \(kind.jsonQuoted) \(cause). \(remedy)".printable }
             let others = count > 1 ? " (and \(isCountExact ? "" : "at least ")\(count - 1) more)" : ""
             let article = subject == .state || subject == .jobInput ? "the" : "a"
             return "\(article) \(subject) of \(kind.jsonQuoted) \(key.jsonQuoted)\(others) \(cause). \(remedy)"
@@ -91,5 +92,23 @@ public struct TypeReport: Hashable, Sendable, CustomStringConvertible {
     init(_ findings: [Finding]) {
         let byKind = findings.sorted { $0.kind < $1.kind }
         self.findings = byKind.filter(\.isProblem) + byKind.filter { !$0.isProblem }
+    }
+}
+
+extension TypeReport.Finding {
+    /// Nil if `fields` is empty.
+    init?(changedDefaults fields: [String], of kind: String) {
+        guard !fields.isEmpty else { return nil }
+        self.init(
+            kind: kind,
+            key: "",
+            subject: .state,
+            effect: .altered,
+            fields: fields,
+            isProblem: true,
+            cause: FieldTexts.changedDefaults(fields),
+            remedy: FieldTexts.remedyForDefaults,
+            isCountExact: true
+        )
     }
 }

@@ -144,8 +144,7 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
     }
 
     private func decode(_ stored: StoredState?, of actor: ActorKey) throws -> Actor {
-        guard let stored else { return Actor() }
-        let recorded = cluster.replica.recordedFields(of: actor.kind, version: UInt64(clamping: Actor.version))
-        return try Actor.read(stored, of: actor, recorded: recorded)
+        guard let stored else { return try Actor.initial(of: actor, in: cluster.replica) }
+        return try Actor.read(stored, of: actor, in: cluster.replica)
     }
 }

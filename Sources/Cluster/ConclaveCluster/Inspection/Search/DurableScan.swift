@@ -16,9 +16,9 @@ extension DurableDirectory {
         /// See ``DurableDirectory/Actor/lastTurn``.
         public let lastTurn: Date?
 
-        init(_ stored: StoredState?, of actor: ActorKey, recorded: Set<UInt64>, time: LogTime) throws {
+        init(_ stored: StoredState?, of actor: ActorKey, in replica: LocalReplica, time: LogTime) throws {
             key = actor.key.text
-            state = try stored.map { try State.read($0, of: actor, recorded: recorded) } ?? State()
+            state = try stored.map { try State.read($0, of: actor, in: replica) } ?? State()
             let turnAt = stored?.turnAt ?? 0
             lastTurn = turnAt == 0 ? nil : Date(microseconds: time.date(of: turnAt))
         }
@@ -41,11 +41,8 @@ extension DurableDirectory {
         -> DurableScan<Entry<State>>
     {
         DurableScan(directory: self, kind: State.kind, prefix: prefix, onlyStates: true, timeout: timeout) {
-            actor,
-            stored,
-            facts in
-            let fields = facts.fields[UInt64(clamping: State.version)] ?? []
-            return try Entry(stored, of: actor, recorded: fields, time: facts.time)
+            [replica = access.replica] actor, stored, facts in
+            try Entry(stored, of: actor, in: replica, time: facts.time)
         }
     }
 

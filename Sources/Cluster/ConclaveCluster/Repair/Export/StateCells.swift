@@ -28,8 +28,8 @@ struct StateCells: Sendable {
     }
 
     /// Takes the value that a turn would see, or else the stored form. With a type, it runs the program's code.
-    init(_ state: StoredState, of actor: ActorKey, type: (any DurableBehavior.Type)?, recorded: Set<UInt64>) throws {
-        if let typed = try? type?.cells(of: state, actor, recorded: recorded) {
+    init(_ state: StoredState, of actor: ActorKey, type: (any DurableBehavior.Type)?) throws {
+        if let typed = try? type?.cells(of: state, actor) {
             self = typed
             return
         }
@@ -88,11 +88,8 @@ extension JSONTree {
 }
 
 extension DurableBehavior {
-    fileprivate static func cells(of state: StoredState, _ actor: ActorKey, recorded: Set<UInt64>) throws -> StateCells
-    {
-        try StateCells(
-            of: OpenedState<Self>.withoutRenames(state, of: actor, recorded: recorded, willSave: false).value
-        )
+    fileprivate static func cells(of state: StoredState, _ actor: ActorKey) throws -> StateCells {
+        try StateCells(of: read(state, of: actor, in: nil))
     }
 }
 

@@ -55,10 +55,8 @@ extension StateExport {
     }
 
     private func cells(of rows: [Row]) async throws -> [StateCells] {
-        let version = UInt64(clamping: repairs.type(of: kind)?.version ?? 0)
-        let recorded = repairs.cluster.replica.recordedFields(of: kind, version: version)
-        return try await withType(Self.digest(of: rows)) { type in
-            try rows.map { try StateCells($0.state, of: $0.actor, type: type, recorded: recorded) }
+        try await withType(Self.digest(of: rows)) { type in
+            try rows.map { try StateCells($0.state, of: $0.actor, type: type) }
         }
     }
 

@@ -33,7 +33,7 @@ public struct DurableChanges<Actor: DurableBehavior>: AsyncSequence, Sendable {
     /// The last change of one key.
     public struct Change: Sendable {
         fileprivate let stored: StoredChanges.Change
-        fileprivate let recordedFields: Set<UInt64>
+        fileprivate let replica: LocalReplica
 
         /// The actor's key.
         public var key: String { stored.key }
@@ -44,7 +44,7 @@ public struct DurableChanges<Actor: DurableBehavior>: AsyncSequence, Sendable {
         public var state: Actor? {
             get throws {
                 if let value = (stored.decoded as? DecodedState<Actor>)?.take() { return value }
-                return try stored.stored.map { try Actor.read($0, of: stored.actor, recorded: recordedFields) }
+                return try stored.stored.map { try Actor.read($0, of: stored.actor, in: replica) }
             }
         }
 
@@ -72,10 +72,7 @@ public struct DurableChanges<Actor: DurableBehavior>: AsyncSequence, Sendable {
         /// Waits for the next page, and decodes it in the caller's task. Returns nil only after it has thrown.
         public mutating func next() async throws -> Page? {
             guard let page = try await stored.next() else { return nil }
-            let version = UInt64(clamping: Actor.version)
-            let fields =
-                page.changes.first.map { directory.access.replica.recordedFields(of: $0.kind, version: version) } ?? []
-            let changes = page.changes.map { Change(stored: $0, recordedFields: fields) }
+            let changes = page.changes.map { Change(stored: $0, replica: directory.access.replica) }
             return Page(changes: changes, end: page.end, isCurrent: page.isCurrent)
         }
     }

@@ -30,13 +30,11 @@ extension DurableBehavior {
 
     /// Returns the changes with their `decoded`, `unread` and `failure`.
     static func decode(_ changes: [StoredChanges.Change], in replica: LocalReplica) -> [StoredChanges.Change] {
-        guard let kind = changes.first?.kind else { return [] }
-        let recorded = replica.recordedFields(of: kind, version: UInt64(clamping: version))
-        return changes.map { change in
+        changes.map { change in
             guard let stored = change.stored else { return change }
             // Each access to an unreadable state decodes it again, and throws the error.
             func open(_ actor: ActorKey, _ audit: FieldAudit?) -> OpenedState<Self>? {
-                try? OpenedState(stored, of: actor, fieldsOfVersion: recorded, willSave: false, audit: audit)
+                try? OpenedState(stored, of: actor, in: replica, willSave: false, audit: audit)
             }
             var change = change
             let opened = open(change.actor, nil)

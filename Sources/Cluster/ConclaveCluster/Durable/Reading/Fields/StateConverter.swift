@@ -32,9 +32,9 @@ final class StateConverter: Sendable {
     var fields: [StateField] { known.withLock { $0 } }
 
     /// Runs the program's code on the calling thread.
-    func convert(_ found: KeyedState, recorded: Set<UInt64>) -> Outcome {
+    func convert(_ found: KeyedState, in replica: LocalReplica?) -> Outcome {
         do {
-            let value = try type.read(found.state, of: ActorKey(kind: kind, key: found.key), recorded: recorded)
+            let value = try type.read(found.state, of: ActorKey(kind: kind, key: found.key), in: replica)
             for (position, field) in fields.enumerated() where field.type == .unseen {
                 let seen = StateField(field.path, in: value)
                 known.withLock { if $0[position].type == .unseen, seen.type != .unseen { $0[position] = seen } }
@@ -46,13 +46,13 @@ final class StateConverter: Sendable {
     }
 
     /// Like `convert`, but fails if a second decoding gives a field other values. Servers would disagree about those.
-    private func convertRepeatably(_ found: KeyedState, recorded: Set<UInt64>) -> Outcome {
-        let outcome = convert(found, recorded: recorded)
+    private func convertRepeatably(_ found: KeyedState, in replica: LocalReplica) -> Outcome {
+        let outcome = convert(found, in: replica)
         guard case .success(let first) = outcome else { return outcome }
         let supplied = fields.filter { field in
             WireValue.read(found.state.bytes) { field.forEachValue(in: $0) { _ in } } != true
         }
-        guard !supplied.isEmpty, case .success(let second) = convert(found, recorded: recorded),
+        guard !supplied.isEmpty, case .success(let second) = convert(found, in: replica),
             let field = supplied.first(where: { $0.keys(in: first) != $0.keys(in: second) })
         else { return outcome }
         let problem = "each decoding of \(kind) \(found.key) gives '\(field.path.text.excerpt)' another value"
@@ -68,7 +68,6 @@ final class StateConverter: Sendable {
     func convert(_ states: [KeyedState], for use: Isolation.Use, limit: Int? = nil, _ access: ReadAccess) async throws
         -> [Outcome]
     {
-        let recorded = access.replica.recordedFields(of: kind, version: version)
         let done = Outcomes()
         while case let rest = states.dropFirst(done.all.count), !rest.isEmpty {
             let trapped = access.coders.trappedStates.withLock { $0[kind] ?? [] }
@@ -85,8 +84,8 @@ final class StateConverter: Sendable {
                     for found in rest {
                         let outcome =
                             if trapped.contains(found.state) { trap(found) } else if use == .indexes {
-                                convertRepeatably(found, recorded: recorded)
-                            } else { convert(found, recorded: recorded) }
+                                convertRepeatably(found, in: access.replica)
+                            } else { convert(found, in: access.replica) }
                         done.values.withLock { $0.append(outcome) }
                     }
                 }
@@ -113,7 +112,7 @@ final class StateConverter: Sendable {
 
 extension DurableBehavior {
     /// The value that a turn would see. Throws like `OpenedState`.
-    static func read(_ stored: StoredState, of actor: ActorKey, recorded: Set<UInt64>) throws -> Self {
-        try OpenedState<Self>(stored, of: actor, fieldsOfVersion: recorded, willSave: false).value
+    static func read(_ stored: StoredState, of actor: ActorKey, in replica: LocalReplica?) throws -> Self {
+        try OpenedState<Self>(stored, of: actor, in: replica, willSave: false).value
     }
 }

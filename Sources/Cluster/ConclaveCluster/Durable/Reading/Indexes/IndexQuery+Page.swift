@@ -12,11 +12,11 @@ struct StoredPage: Sendable {
     let selection: IndexSelection
     fileprivate let definition: IndexDefinition
     fileprivate let time: LogTime
-    fileprivate let recorded: Set<UInt64>
+    fileprivate let replica: LocalReplica
 
     /// Runs the program's code.
     func decoded<Actor: DurableBehavior>(_ row: Row) throws -> DurableDirectory.Entry<Actor> {
-        let entry = try DurableDirectory.Entry<Actor>(row.state, of: row.actor, recorded: recorded, time: time)
+        let entry = try DurableDirectory.Entry<Actor>(row.state, of: row.actor, in: replica, time: time)
         try definition.confirm(row.entry, of: (row.actor.key, row.state), decoded: entry.state)
         return entry
     }
@@ -31,6 +31,7 @@ extension IndexQuery {
 
     func page(descending: Bool, after position: SortKey?, limit: Int) async throws -> StoredPage {
         let kind = definition.kind
+        let replica = directory.access.replica
         @Sendable func rows(
             of entries: PackedSet,
             _ selection: IndexSelection,
@@ -59,7 +60,7 @@ extension IndexQuery {
                 selection: selection,
                 definition: index.definition,
                 time: table.time,
-                recorded: table.map.kinds[kind]?.fields[index.definition.converter.version] ?? []
+                replica: replica
             )
             guard found == nil else { return Taken(page: page) }
             return Taken(page: page, unwalked: (index.entries.covering(selection.span), StatesByShard(kind, in: table)))

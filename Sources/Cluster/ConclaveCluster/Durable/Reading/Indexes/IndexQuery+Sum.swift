@@ -69,8 +69,7 @@ extension IndexQuery {
             $0[converter.kind]?.contains(found.state) == true
         }
         guard !hasTrapped else { return found.state.bytes }
-        let recorded = directory.access.replica.recordedFields(of: converter.kind, version: converter.version)
-        return (try? converter.convert(found, recorded: recorded).get()) ?? found.state.bytes
+        return (try? converter.convert(found, in: directory.access.replica).get()) ?? found.state.bytes
     }
 }
 

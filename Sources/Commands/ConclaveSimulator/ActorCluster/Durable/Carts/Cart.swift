@@ -30,13 +30,12 @@ struct OldCart: DurableBehavior {
 }
 
 /// The new build raises the version, converts a field, and removes two.
-///
-/// It adds none. That would look like a renaming if the old build stored the first line after the scan.
 struct NewCart: DurableBehavior, Sendable {
     struct Line: Codable { var item: String }
 
     static let kind = OldCart.kind
     static let version = 1
+    static let removedFields: Set<String> = ["coupon", "lines.note"]
 
     var count = 0
     var amount = 0

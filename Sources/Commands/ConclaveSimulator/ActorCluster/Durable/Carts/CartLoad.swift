@@ -22,9 +22,8 @@ final class CartLoad: Sendable {
         self.callers = callers
     }
 
-    /// With small steps, faults meet scans and migrations halfway.
+    /// With small steps, faults meet migrations halfway.
     func configure(_ options: inout ActorClusterOptions) {
-        options.durable.scanSliceBytes = 1
         options.durable.migrationBatchCount = 2
     }
 

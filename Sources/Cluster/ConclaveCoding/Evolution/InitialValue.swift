@@ -1,0 +1,122 @@
+/// The values of a type's `init()`, field by field, as digests that are the same in all processes and builds.
+///
+/// A *record* has two marks for each field: one says that the field's value is recorded, and one stands for that value.
+/// The first value stays, so the order in which builds have added their marks need not be stored.
+///
+/// The order of a list does not count, because a type may encode a set as an array.
+package struct InitialValue: Sendable {
+    private struct Field: Sendable {
+        let name: String
+        /// The sum over all elements that have this field.
+        var digest: UInt64 = 0
+    }
+
+    /// Further fields are neither recorded nor compared.
+    private static var mostFields: Int { 512 }
+    /// A default with two equally likely values passes as constant once in 2^32 comparisons.
+    private static var sampleCount: Int { 32 }
+
+    /// By path. It lacks the fields that are known to vary, such as `UUID()`.
+    private var fields: [UInt64: Field] = [:]
+
+    /// Has no fields.
+    package init() {}
+
+    /// Calls `make` twice. It has no fields if the value cannot be encoded, which each turn reports.
+    package init(of make: () -> some Encodable) {
+        fields = Self.fields(of: make())
+        removeVarying(make)
+        for path in fields.keys.sorted().dropFirst(Self.mostFields) { fields[path] = nil }
+    }
+
+    /// The marks for the fields that `record` lacks.
+    package func marks(missingFrom record: Set<UInt64>) -> Set<UInt64> {
+        let new = fields.filter { !record.contains(Self.mark($0.key)) }
+        return Set(new.flatMap { [Self.mark($0.key), Self.mark($0.key, $0.value.digest)] })
+    }
+
+    /// Whether `record` has another value for a field. That field may still turn out to vary.
+    package func differs(from record: Set<UInt64>) -> Bool { fields.contains { Self.differs($0, $1, from: record) } }
+
+    /// The constant fields for which `record` has another value. Sorted. It calls `make` only if one differs.
+    package mutating func changedFields(since record: Set<UInt64>, of make: () -> some Encodable) -> [String] {
+        for _ in 0..<Self.sampleCount {
+            guard differs(from: record) else { return [] }
+            removeVarying(make)
+        }
+        return Set(fields.filter { Self.differs($0, $1, from: record) }.map(\.value.name)).sorted()
+    }
+
+    private mutating func removeVarying(_ make: () -> some Encodable) {
+        let other = Self.fields(of: make())
+        fields = fields.filter { other[$0.key]?.digest == $0.value.digest }
+    }
+
+    private static func differs(_ path: UInt64, _ field: Field, from record: Set<UInt64>) -> Bool {
+        record.contains(mark(path)) && !record.contains(mark(path, field.digest))
+    }
+
+    // The marks are stored, so neither they nor the digests below may ever change.
+    private static func mark(_ path: UInt64) -> UInt64 { Digest.join(path, Digest.record - 1) }
+    private static func mark(_ path: UInt64, _ digest: UInt64) -> UInt64 { Digest.join(mark(path), digest) }
+
+    private static func fields(of value: some Encodable) -> [UInt64: Field] {
+        guard let bytes = try? WireFormat.bytes(of: value, for: .describing) else { return [:] }
+        return bytes.withUnsafeBytes { bytes in
+            var walk = Walk(input: WireBytes(checked: bytes))
+            walk.visit(0, Digest.root, name: nil, keys: 0)
+            return walk.fields
+        }
+    }
+
+    private struct Walk {
+        let input: WireBytes
+        var fields: [UInt64: Field] = [:]
+
+        /// - Parameter keys: A digest of the keys of the dictionaries around the value.
+        mutating func visit(_ offset: Int, _ path: UInt64, name: String?, keys: UInt64) {
+            let tag = input[offset]
+            guard tag >= Tag.list else {
+                let number = WireValue(at: offset, in: input).exactDouble?.bitPattern
+                return add(number ?? input.contentDigest(at: offset), path, name, keys)
+            }
+            var children = input.children(at: offset, isDictionary: false)
+            let mark = children.lazy.compactMap { [input] in OrderMark(at: $0.offset, in: input) }.last
+            children.removeAll { [input] in OrderMark(at: $0.offset, in: input) != nil }
+            // A struct and a compact value may gain fields, so their size does not count.
+            guard mark == .compact || (tag == Tag.record && mark == nil) else {
+                add(Digest.join(Digest.element, UInt64(children.count)), path, name, keys)
+                return visit(children, arePairs: mark == .dictionary && tag == Tag.list, path, name, keys)
+            }
+            add(UInt64(tag), path, name, keys)
+            if let field = input.enumCase(at: offset) {
+                add(Digest.of(input[field.name]), Digest.join(path, Digest.record), name, keys)
+            }
+            for child in children {
+                let inner = child.field.map { (name.map { $0 + "." } ?? "") + input.name(of: $0) }
+                visit(child.offset, Digest.join(path, child.name), name: inner ?? name, keys: keys)
+            }
+        }
+
+        private mutating func visit(
+            _ elements: [WireBytes.Child],
+            arePairs: Bool,
+            _ path: UInt64,
+            _ name: String?,
+            _ keys: UInt64
+        ) {
+            for (index, element) in elements.enumerated() where !arePairs || index % 2 == 1 {
+                let key =
+                    arePairs
+                    ? input.contentDigest(at: elements[index - 1].offset)
+                    : element.field.map { Digest.of(input[$0.name]) }
+                let inner = key.map { Digest.join(keys, $0) } ?? keys
+                visit(element.offset, Digest.join(path, Digest.element), name: name, keys: inner)
+            }
+        }
+
+        private mutating func add(_ digest: UInt64, _ path: UInt64, _ name: String?, _ keys: UInt64) {
+            fields[path, default: Field(name: name ?? "self")].digest &+= Digest.join(keys, digest)
+        }
+    }
+}
