@@ -30,6 +30,8 @@ public struct DurableDirectory: Sendable {
 
     /// A send or a timer that failed too often. It stays until `retry` or `discard`.
     ///
+    /// A message that the owner's build has been unable to read for 15 minutes is listed too: see ``keepsPlace``.
+    ///
     /// The pauses between the attempts of a send normally count from its first failure. When a send is set aside, up to
     /// 100 sends that wait behind it count their pauses from their own commits instead. So the time that they have
     /// already waited counts, and a run of failing sends delays the inbox only once.
@@ -44,6 +46,8 @@ public struct DurableDirectory: Sendable {
         public let messageJSON: String
         /// The last failure. It may hold text of the handler's error, which is not escaped.
         public let reason: String
+        /// Whether it waits in its inbox for a build that reads it. Later stored messages wait behind such a send.
+        public let keepsPlace: Bool
     }
 
     let access: ReadAccess
@@ -120,7 +124,7 @@ public struct DurableDirectory: Sendable {
         let shards = try await read(timeout) { $0.shards.mapValues(\.inboxes) }
         for (shard, inboxes) in shards {
             for (key, inbox) in inboxes {
-                for item in inbox.setAside where item.id > id { page.add((shard.kind, key, item)) }
+                for item in inbox.unresolved where item.id > id { page.add((shard.kind, key, item)) }
             }
         }
         return page.sorted.map {
@@ -129,12 +133,15 @@ public struct DurableDirectory: Sendable {
                 kind: $0.kind.text,
                 key: $0.key.text,
                 messageJSON: untypedJSON($0.item.message),
-                reason: String(decoding: $0.item.reason, as: UTF8.self)
+                reason: String(decoding: $0.item.reason, as: UTF8.self),
+                keepsPlace: $0.item.isFlagged
             )
         }
     }
 
     /// Puts a message back at the end of its inbox, or starts its timer again. Repeating the call changes nothing.
+    ///
+    /// A message that ``SetAsideMessage/keepsPlace`` is tried at once, in that place.
     ///
     /// Does nothing if the actor has cancelled or replaced that timer meanwhile, or has deleted itself.
     ///

@@ -63,14 +63,14 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     /// ```
     ///
     /// If the receiver's inbox is full, the whole turn waits and runs again. The message waits until a server hosts the
-    /// receiver.
+    /// receiver. A receiver that cannot take its mail holds up no sender: only the cluster's memory limits its inbox.
     ///
-    /// Where the wait for capacity would never end, the inbox takes up to twice its limit, and beyond that the turn
-    /// fails with `limit`. There are three such cases:
+    /// In three other cases, the wait for capacity would never end. The inbox then takes up to twice its limit, and
+    /// beyond that the turn fails with `limit`:
     ///
     /// - Actors with full inboxes wait for each other in a cycle.
     /// - An actor sends to itself while it handles a send or a timer.
-    /// - The inbox holds only timers and set-aside messages.
+    /// - The inbox holds only timers.
     ///
     /// - Parameters:
     ///   - message: is stored until its turn, so it can hold no `Reply` and no `ActorRef`.
@@ -196,8 +196,9 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     /// }
     /// ```
     ///
-    /// It also cancels the jobs that earlier turns have started. Their outcomes still arrive. With `keepingJobs`, they
-    /// continue, and no later deletion cancels them.
+    /// It also cancels the jobs that earlier turns have started. Those of this turn still run. No outcome of either
+    /// arrives, and the log names a job that has succeeded. With `keepingJobs`, all jobs continue and their outcomes
+    /// arrive, also after a later deletion.
     public mutating func delete(keepingJobs: Bool = false) {
         isDeleted = true
         cancelsJobs = !keepingJobs

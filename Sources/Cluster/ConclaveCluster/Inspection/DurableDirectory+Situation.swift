@@ -86,7 +86,7 @@ extension DurableDirectory {
         public let due: Date?
         /// Nil unless the timer repeats.
         public let interval: Duration?
-        /// Why it was set aside. Nil for a message that will still be delivered.
+        /// Why it is listed as a ``SetAsideMessage``. Nil for other messages.
         public let setAsideReason: String?
         fileprivate let bytes: [UInt8]
         fileprivate let typedJSON: String?

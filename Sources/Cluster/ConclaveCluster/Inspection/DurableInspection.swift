@@ -112,9 +112,10 @@ package struct DurableInspection: Sendable {
         for (key, inbox) in shard.inboxes {
             report.waiting += inbox.mail.count
             report.timers += inbox.timers.count
-            report.setAside += inbox.setAside.count
-            size += inbox.setAside.count
-            for item in inbox.setAside { setAside.append((ActorKey(kind: shard.id.kind, key: key), item)) }
+            let unresolved = inbox.unresolved
+            report.setAside += unresolved.count
+            size += unresolved.count
+            for item in unresolved { setAside.append((ActorKey(kind: shard.id.kind, key: key), item)) }
         }
         for (key, state) in shard.oldJobs {
             let record = OldJob.record(ActorKey(kind: shard.id.kind, key: key), state, nil, number: 0, at: 0)

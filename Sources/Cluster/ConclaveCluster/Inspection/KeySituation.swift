@@ -85,7 +85,9 @@ struct KeySituation: Sendable {
 
     /// Messages that were set aside, then timers, then sends.
     var items: FlattenSequence<[ArraySlice<InboxItem>]> {
-        [inbox.setAside.sorted { $0.id < $1.id }[...], inbox.timers[...], inbox.mail].joined()
+        let timers = inbox.timers.filter { !$0.isFlagged }
+        return [inbox.unresolved.sorted { $0.id < $1.id }[...], timers[...], inbox.mail.drop(while: \.isFlagged)]
+            .joined()
     }
 
     /// `job`, or what data format 4 has in its place.
@@ -97,7 +99,7 @@ struct KeySituation: Sendable {
 
     /// If the table has recorded none, a message that was set aside has it.
     var lastError: (text: String, time: Microseconds?)? {
-        let reason = error?.reason ?? inbox.setAside.max { $0.id < $1.id }?.reason
+        let reason = error?.reason ?? inbox.unresolved.max { $0.id < $1.id }?.reason
         return reason.map { (String(decoding: $0, as: UTF8.self), error?.time) }
     }
 

@@ -6,13 +6,13 @@ package import ConclaveClusterState
 // Each returns nil if the message or the job is gone. `RefusedChange.isProven` tells whether an error has changed
 // nothing.
 extension DurableRepairs {
-    /// A message does not change while it is set aside, and a retry gives it another id. So its id is its revision.
+    /// The message with an id never changes, so its id is its revision.
     package func resolve(_ message: DurableDirectory.SetAsideMessage, discards: Bool, timeout: Duration) async throws
         -> Plan?
     {
         let actor = try ActorKey(kind: message.kind, key: message.key)
         let inbox = try await read(timeout) { $0.inbox(of: actor) }
-        guard let inbox, let item = inbox.setAside.first(where: { $0.id == message.id }) else { return nil }
+        guard let inbox, let item = inbox.unresolved.first(where: { $0.id == message.id }) else { return nil }
         let startsTimer = item.timer.map { inbox.timer(named: $0) == nil } == true
         let action: Plan.Action =
             discards ? (item.timer == nil ? .removeMessage : .removeTimer) : (startsTimer ? .startTimer : .retryMessage)

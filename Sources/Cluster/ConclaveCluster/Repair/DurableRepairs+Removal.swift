@@ -62,7 +62,7 @@ extension DurableRepairs {
             ($0.state(of: actor), $0.belongings(of: actor))
         }
         guard let (old, belongings) = found else { return Receipt(wasRepeated: true) }
-        guard old != nil || belongings.timers.contains(where: \.reason.isEmpty) else { throw Self.noState(actor) }
+        guard old != nil || belongings.timers.contains(where: { !$0.isSetAside }) else { throw Self.noState(actor) }
         guard revision == nil || revision == old?.bytes.revisionText else { throw Self.changed }
         var plan = Plan()
         plan.add(.removeKey, actor.key)

@@ -55,7 +55,7 @@ extension ActorCluster {
         let shards = replica.raft.simulatedReplica?.machine.durable.shards ?? [:]
         let items = shards.flatMap { shard, content in
             content.inboxes.flatMap { key, inbox in
-                inbox.setAside.map { (shard.kind.text, key.text, String(decoding: $0.reason, as: UTF8.self)) }
+                inbox.unresolved.map { (shard.kind.text, key.text, String(decoding: $0.reason, as: UTF8.self)) }
             }
         }
         return items.sorted(by: <).map { (kind: $0.0, key: $0.1, reason: $0.2) }

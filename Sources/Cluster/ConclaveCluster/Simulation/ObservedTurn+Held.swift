@@ -37,7 +37,7 @@ extension CommitStep {
         case .cancelJob(let id): .cancelJob(kind: KindName(id.kind).name, key: id.key.text)
         case .delete: .delete
         case .setAside: .setAside
-        case .save, .consume, .moveTimer, .remember, .postpone, .attempt, .mayWait, .cancelOwnJobs, .trace,
+        case .save, .consume, .moveTimer, .remember, .postpone, .flag, .attempt, .mayWait, .cancelOwnJobs, .trace,
             .recordError:
             nil
         }

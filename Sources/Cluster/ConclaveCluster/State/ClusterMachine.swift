@@ -53,8 +53,8 @@ package struct ClusterMachine: StateMachine, CommandStamper, BaselineVersioned {
         if DurableCommand.isOne(command) {
             let (command, time) = try DurableCommand.decode(command)
             switch command {
-            case .host, .upkeep, .intervene, .repair, .follow: isOnlyNames = false
-            case .commit, .retry, .discard, .jobs: isOnlyNames = isOnlyNames ?? true
+            case .host, .upkeep, .intervene, .repair, .follow, .discard: isOnlyNames = false
+            case .commit, .retry, .jobs: isOnlyNames = isOnlyNames ?? true
             }
             hasStamp = true
             // A reader that comes later gets its first state after this command.
@@ -94,6 +94,7 @@ package struct ClusterMachine: StateMachine, CommandStamper, BaselineVersioned {
         if !isOnlyNames || hasGivenWork { replicaView.work.publish(()) }
         // Before jobs and watches, whose code may then ask an actor: see `OwnerSettings.isOnlyReplica`.
         if !output.wakes.isEmpty { replicaView.wakes.publish(exchange(&output.wakes, with: [])) }
+        if !output.discarded.isEmpty { replicaView.discardedOutcomes.publish(exchange(&output.discarded, with: [])) }
         if !isOnlyNames { durable.jobs.changes.kinds.formUnion(replicaView.jobs.kinds) }
         if !durable.jobs.changes.kinds.isEmpty {
             replicaView.jobs.publish(exchange(&durable.jobs.changes, with: .init()), in: durable, state.ownership)

@@ -12,6 +12,8 @@ struct JobUpdate: Sendable {
     let claimsAt: Microseconds?
     /// The record is nil unless the runner holds the job's claim.
     var claims: [(key: ClusterName, record: JobRecord?)]
+    /// The keys among `claims` whose jobs the table no longer has.
+    let removed: [ClusterName]
     /// Whether the runner holds no other claims.
     let isComplete: Bool
 
@@ -31,6 +33,7 @@ struct JobUpdate: Sendable {
         runner = runners?[process]
         claimsAt = table.jobs.claimsAt(kind, for: process, ownership)
         isComplete = keys == nil
+        removed = keys?.filter { table.jobs[ActorKey(kind: kind, key: $0)] == nil } ?? []
         claims = (keys ?? table.jobs.kinds[kind]?.claims[process]?.keys.sorted() ?? []).map { key in
             let record = table.jobs[ActorKey(kind: kind, key: key)]
             return (key, record?.claim?.holder == process ? record : nil)

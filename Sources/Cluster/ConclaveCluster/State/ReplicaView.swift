@@ -35,6 +35,7 @@ package final class ReplicaView: Sendable {
     let changes = Topic<Void>()
     /// Published after `changes`, for the inboxes that a batch has changed.
     let wakes = Topic<[DurableTable.Wake]>()
+    let discardedOutcomes = Topic<[DiscardedOutcome]>()
     /// Published when a batch may have given any server work: a shard, a job or an inbox item.
     let work = Topic<Void>()
     let jobs = JobFeed()

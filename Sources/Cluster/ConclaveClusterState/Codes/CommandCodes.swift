@@ -63,6 +63,7 @@ enum StepCode: UInt8, StoredCode {
     case recordError = 18
     /// `Commit.afterSends`, which is stored like a step. It needs `StoredVersion.ordersCallsAfterSends`.
     case afterSends = 19
+    case flag = 20
 }
 
 /// Begins a `JobReport.Result`.

@@ -68,8 +68,10 @@ package enum DurableLimit {
     @usableFromInline package static let messageBytes = 1 << 20
     /// The maximum size of everything that one turn sends and schedules.
     @usableFromInline package static let turnBytes = 4 << 20
-    /// The messages, timers and set-aside messages of one actor.
+    /// The sends and timers of one actor. See `DurableTable.capacity(for:)`.
     package static let inboxItems = 10_000
+    /// A full inbox is stuck if it handles no send for this long after it has refused one.
+    static let stall: Microseconds = 30_000_000
     package static let failures: UInt64 = 5
     /// The fields that are recorded for one version of a kind.
     package static let fields = 4096

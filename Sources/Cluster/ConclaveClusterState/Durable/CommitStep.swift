@@ -17,13 +17,17 @@ package enum CommitStep: Equatable, Sendable {
     /// Adds to the item's failures, and delivers it again after `pause`.
     case postpone(UInt64, failures: UInt64, pause: Microseconds)
     case setAside(UInt64, reason: [UInt8])
+    /// Shows operators an item that the previous step has postponed. It keeps its place, and they may discard it.
+    /// Only for a table that `flagsItems`.
+    case flag(UInt64, reason: [UInt8])
     /// The item is about to be delivered again after its owner failed.
     case attempt(UInt64)
     /// The last step of a commit that has only one item's turn. If a receiver is full, the whole inbox waits for it.
     case mayWait
     case startJob(StoredJob)
     case cancelJob(ActorKey)
-    /// Cancels the actor's jobs. It comes before the steps of the turn that deletes the actor.
+    /// Cancels the actor's jobs. It comes before the steps of the turn that deletes the actor. Without it, that
+    /// deletion keeps the jobs.
     case cancelOwnJobs
     /// The trace of the commit's following sends and timers. Empty for none.
     case trace([UInt8])
@@ -73,7 +77,7 @@ extension CommitStep {
         case .startTimer(let name, _, _, let message): 32 + name.count + message.count
         case .remember(let id, let answer, _, _): 32 + id.count + answer.count
         case .cancelTimer(let name), .moveTimer(let name, _): 32 + name.count
-        case .setAside(_, let text), .trace(let text), .recordError(let text): 32 + text.count
+        case .setAside(_, let text), .flag(_, let text), .trace(let text), .recordError(let text): 32 + text.count
         case .startJob(let job):
             64 + job.id.kind.count + job.bytes.count + job.trace.count + job.cancellation.count
         case .cancelJob(let id): 48 + id.kind.count + id.key.count

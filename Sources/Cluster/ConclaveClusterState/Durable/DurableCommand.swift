@@ -128,8 +128,9 @@ package enum DurableCommand: Equatable, Sendable {
     /// The server can run this kind. With fields, the command needs `machineVersion` 1 and upgrades the table.
     case host(ClusterName, memberEpoch: UInt64, KindFields?)
     case commit(CommitBatch)
-    /// Puts a message that was set aside back into the inbox.
+    /// Puts a message that was set aside back into the inbox, or makes one that is flagged due.
     case retry(ActorKey, item: UInt64)
+    /// Removes a message that was set aside or is flagged.
     case discard(ActorKey, item: UInt64)
 
     // The following commands need `machineVersion` 2.
@@ -352,8 +353,8 @@ extension FieldWriter {
         case .postpone(let item, let failures, let pause):
             put(code: StepCode.postpone)
             for number in [item, failures, pause.count] { put(short: number) }
-        case .setAside(let item, let reason):
-            put(code: StepCode.setAside)
+        case .setAside(let item, let reason), .flag(let item, let reason):
+            if case .flag = step { put(code: StepCode.flag) } else { put(code: StepCode.setAside) }
             put(short: item)
             put(blob: reason)
         case .attempt(let item):
@@ -440,6 +441,7 @@ extension FieldReader {
         case .remember: try .remember(name(), answer: storedOutcome())
         case .postpone: try .postpone(short(), failures: short(atMost: 1), pause: short())
         case .setAside: try .setAside(short(), reason: blob(atMost: DurableLimit.reasonBytes))
+        case .flag: try .flag(short(), reason: blob(atMost: DurableLimit.reasonBytes))
         case .attempt: try .attempt(short())
         case .rememberWithDigest: try .remember(name(), answer: storedOutcome(), digest: digest(), deadline: short())
         case .mayWait: .mayWait

@@ -18,12 +18,13 @@ extension DurableTable {
     }
 
     /// A sender waits while its receiver's inbox is full. Where that wait would not end, the inbox takes up to twice
-    /// its limit: if the receiver is the sender, waits for the sender, or has no sends to handle.
+    /// its limit: if the receiver is the sender, waits for the sender, or has no sends to handle. An inbox that is
+    /// stuck takes any number of sends, so only the cluster's space limits it.
     func capacity(for commit: Commit) -> CapacityCheck {
         let actor = commit.actor
         let limit = settings.inboxLimit
         let (added, newTimers) = additions(of: commit)
-        let exceeding = added.filter { $0.value > 0 && $0.value + (inbox(of: $0.key)?.count ?? 0) > limit }
+        let exceeding = added.filter { $0.value > 0 && $0.value + load(of: inbox(of: $0.key)) > limit }
         guard !exceeding.isEmpty else { return .enough }
         guard map.version.waitsForCapacity, exceeding.values.allSatisfy({ $0 <= limit }) else {
             return .refused(.inboxFull)
@@ -33,10 +34,13 @@ extension DurableTable {
         for (receiver, count) in exceeding.sorted(by: { $0.key < $1.key }) {
             let inbox = inbox(of: receiver) ?? Inbox()
             if receiver == actor, isDelivery || count == newTimers || inbox.mail.isEmpty {
-                let hasTooManyTimers = newTimers > 0 && newTimers + inbox.count - inbox.mail.count > limit
-                if hasTooManyTimers || count + inbox.count > 2 * limit { return .refused(.inboxFull) }
+                let timers = map.version.overfillsStuckInboxes ? inbox.timers.count : inbox.count - inbox.mail.count
+                let hasTooManyTimers = newTimers > 0 && newTimers + timers > limit
+                if hasTooManyTimers || count + load(of: inbox) > 2 * limit { return .refused(.inboxFull) }
+            } else if isStuck(receiver) {
+                continue
             } else if isDelivery, waits(receiver, for: actor) {
-                guard count + inbox.count <= 2 * limit else { return .refused(.cycleFull) }
+                guard count + load(of: inbox) <= 2 * limit else { return .refused(.cycleFull) }
                 capacity = .inCycle
             } else if count > self.capacity(of: receiver).free {
                 return .lacking(receiver)
@@ -45,16 +49,35 @@ extension DurableTable {
         return capacity
     }
 
-    /// How many messages a sender may add, unless it is in a cycle.
+    /// The items that count toward the limit.
+    func load(of inbox: Inbox?) -> Int {
+        guard let inbox else { return 0 }
+        return map.version.overfillsStuckInboxes ? inbox.count - inbox.setAside.count - inbox.excess : inbox.count
+    }
+
+    /// Whether the actor takes no mail: its latest send has failed, it has stalled, or no server hosts it.
+    func isStuck(_ actor: ActorKey) -> Bool {
+        guard map.version.overfillsStuckInboxes, let inbox = inbox(of: actor) else { return false }
+        return inbox.stuckAt > 0 && inbox.stuckAt <= time.now || map[actor.shard].owner == 0
+    }
+
+    /// The actor is stuck from this time on, unless it handles a send.
+    mutating func markStuck(_ actor: ActorKey, at time: Microseconds) {
+        guard map.version.overfillsStuckInboxes else { return }
+        changeInbox(of: actor) { $0.stuckAt = $0.stuckAt > 0 ? min($0.stuckAt, time) : time }
+    }
+
+    /// How many messages fit, unless the inbox is stuck or the sender is in a cycle.
     func capacity(of receiver: ActorKey) -> InboxCapacity {
         let inbox = inbox(of: receiver) ?? Inbox()
         let limit = settings.inboxLimit
-        let free = inbox.mail.isEmpty ? min(limit, 2 * limit - inbox.count) : limit - inbox.count
+        let free = inbox.mail.isEmpty ? min(limit, 2 * limit - load(of: inbox)) : limit - load(of: inbox)
         return InboxCapacity(free: free, isDraining: !inbox.mail.isEmpty)
     }
 
     package func capacities(of receivers: Set<ActorKey>) -> [ActorKey: InboxCapacity] {
-        Dictionary(uniqueKeysWithValues: receivers.map { ($0, capacity(of: $0)) })
+        let unlimited = InboxCapacity(free: .max, isDraining: false)
+        return Dictionary(uniqueKeysWithValues: receivers.map { ($0, isStuck($0) ? unlimited : capacity(of: $0)) })
     }
 
     private func waits(_ first: ActorKey, for last: ActorKey) -> Bool {
@@ -116,7 +139,7 @@ extension DurableTable {
                 bytes -= inbox?.timer(named: name).map { size($0) } ?? 0
             case .remember(_, let answer, _, _): bytes += overhead + answer.count
             case .startJob(let job): bytes += job.sizeBytes
-            case .delete, .cancelTimer, .moveTimer, .postpone, .setAside, .attempt, .mayWait: break
+            case .delete, .cancelTimer, .moveTimer, .postpone, .setAside, .flag, .attempt, .mayWait: break
             case .cancelJob, .cancelOwnJobs, .trace, .recordError: break
             }
         }

@@ -35,7 +35,7 @@ extension DurableTable {
         return answer
     }
 
-    private mutating func renewEpoch(of shard: ShardID) {
+    mutating func renewEpoch(of shard: ShardID) {
         guard map.kinds[shard.kind] != nil else { return }
         counter += 1
         let epoch = counter
@@ -60,9 +60,10 @@ extension DurableTable {
             let belongings = belongings(of: actor)
             guard belongings.basis.value == planned.basis else { return RepairAnswer(result: .changed) }
             // An outcome would run on a blank state, and store the key again.
-            for job in belongings.jobs { jobs.discard(job.id) }
+            for job in belongings.jobs { jobs.discardForDeletion(job.id) }
+            jobs.discarded += DiscardedOutcome.counting(belongings.outcomes, of: actor)
             changeInbox(of: actor) { inbox in
-                for item in belongings.outcomes { _ = inbox.remove(item.id) ?? inbox.removeSetAside(item.id) }
+                for item in belongings.outcomes { _ = inbox.finish(item.id) ?? inbox.removeSetAside(item.id) }
             }
         }
         for step in [CommitStep.cancelOwnJobs, .delete] {

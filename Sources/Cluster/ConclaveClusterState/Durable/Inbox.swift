@@ -6,6 +6,8 @@ package struct Inbox: Sendable {
     private struct Rare: RareFields {
         var delayedThrough: UInt64 = 0
         var waitsFor: ActorKey?
+        var stuckAt: Microseconds = 0
+        var excess = 0
     }
 
     /// `mail`, behind `handledCount` empty items.
@@ -37,6 +39,22 @@ package struct Inbox: Sendable {
         set { if newValue != waitsFor { rare.fields.waitsFor = newValue } }
     }
 
+    /// From this time on, the inbox is stuck. Each send that is handled or discarded resets it to 0, which means never.
+    var stuckAt: Microseconds {
+        get { rare.fields.stuckAt }
+        set { if newValue != stuckAt { rare.fields.stuckAt = newValue } }
+    }
+
+    /// The sends that it took beyond its limit while it was stuck. They do not count toward the limit, so that its
+    /// senders need not wait for the whole backlog. Invariant: at most the count of `mail`.
+    var excess: Int {
+        get { rare.fields.excess }
+        set { if newValue != excess { rare.fields.excess = newValue } }
+    }
+
+    /// The items that operators may retry or discard: those that are set aside, and those that are flagged.
+    package var unresolved: [InboxItem] { setAside + mail.prefix(1).filter(\.isFlagged) + timers.filter(\.isFlagged) }
+
     /// The inbox's memory, including its places in the table and in its owner's `DueQueue`.
     func memoryBytes(of key: ClusterName) -> Int {
         guard count > 0 else { return 0 }
@@ -52,6 +70,7 @@ package struct Inbox: Sendable {
 
     var brokenInvariant: String? {
         guard count > 0 else { return "an inbox is empty" }
+        guard excess <= mail.count else { return "an inbox's excess is more than its sends" }
         guard zip(timers, timers.dropFirst()).allSatisfy({ ($0.due, $0.id) < ($1.due, $1.id) }) else {
             return "an inbox's timers are out of order"
         }
@@ -103,7 +122,7 @@ package struct Inbox: Sendable {
 
     mutating func add(_ item: InboxItem) {
         itemBytes += item.memoryBytes
-        guard item.reason.isEmpty else { return setAside.append(item) }
+        guard !item.isSetAside else { return setAside.append(item) }
         guard item.timer != nil else { return sends.append(item) }
         let earlier = timers.lastIndex { ($0.due, $0.id) < (item.due, item.id) }
         timers.insert(item, at: earlier.map { $0 + 1 } ?? 0)
@@ -127,7 +146,40 @@ package struct Inbox: Sendable {
             sends = mail.map { $0 }
             handledCount = 0
         }
+        excess = min(excess, mail.count)
         return removed(item)
+    }
+
+    /// Removes an item that is handled or discarded, and not set aside.
+    @discardableResult
+    mutating func finish(_ id: UInt64) -> InboxItem? {
+        let item = remove(id)
+        if let item, item.timer == nil { stuckAt = 0 }
+        return item
+    }
+
+    /// Removes and returns the outcomes that no deletion has kept.
+    mutating func removeAttachedOutcomes() -> [InboxItem] {
+        let outcomes: [InboxItem] = mail.filter(\.isAttachedOutcome) + setAside.filter(\.isAttachedOutcome)
+        if mail.first?.isAttachedOutcome == true {
+            waitsFor = nil
+            stuckAt = 0
+        }
+        sends = mail.filter { !$0.isAttachedOutcome }
+        handledCount = 0
+        setAside.removeAll(where: \.isAttachedOutcome)
+        excess = min(excess, mail.count)
+        return outcomes.map { removed($0) }
+    }
+
+    /// The flag takes no memory, because an outcome has rare fields anyway.
+    mutating func keepOutcomes() {
+        for index in mail.indices where sends[index].isAttachedOutcome { sends[index].isKept = true }
+        for index in setAside.indices where setAside[index].isAttachedOutcome { setAside[index].isKept = true }
+    }
+
+    var hasAttachedOutcomes: Bool {
+        mail.contains(where: \.isAttachedOutcome) || setAside.contains(where: \.isAttachedOutcome)
     }
 
     mutating func removeSetAside(_ id: UInt64) -> InboxItem? {
@@ -151,7 +203,7 @@ package struct Inbox: Sendable {
         guard var item = item(id) else { return }
         change(&item)
         waitsFor = nil
-        if item.reason.isEmpty, let index = index(ofSend: id) {
+        if !item.isSetAside, let index = index(ofSend: id) {
             itemBytes += item.memoryBytes - sends[index].memoryBytes
             return sends[index] = item
         }

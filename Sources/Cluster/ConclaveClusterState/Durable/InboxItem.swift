@@ -9,6 +9,8 @@ package struct InboxItem: Equatable, Sendable {
         var reason: [UInt8] = []
         var job: ClusterName?
         var trace: [UInt8] = []
+        var isFlagged = false
+        var isKept = false
     }
 
     /// A number from the table's counter. A repeating timer gets a new one each time.
@@ -55,11 +57,37 @@ package struct InboxItem: Equatable, Sendable {
         set { rare.fields.since = newValue == id ? nil : newValue }
     }
 
-    /// Why it was set aside. Empty for other items.
+    /// Why it was set aside or flagged. Empty for other items.
     package var reason: [UInt8] {
         get { rare.fields.reason }
         set { rare.fields.reason = newValue }
     }
+
+    /// Whether it waits for an operator or for another build, and keeps its place meanwhile.
+    package var isFlagged: Bool {
+        get { rare.fields.isFlagged }
+        set { rare.fields.isFlagged = newValue }
+    }
+
+    /// When it could first be delivered.
+    package var firstDue: Microseconds { timer == nil || time > 0 ? time : due }
+
+    package var isSetAside: Bool { !reason.isEmpty && !isFlagged }
+
+    mutating func removeFlag() {
+        guard isFlagged else { return }
+        isFlagged = false
+        reason = []
+    }
+
+    /// Whether it is the outcome of a job that a deletion has kept. No later deletion discards it.
+    var isKept: Bool {
+        get { rare.fields.isKept }
+        set { rare.fields.isKept = newValue }
+    }
+
+    /// Whether it is an outcome that the next deletion discards or keeps.
+    var isAttachedOutcome: Bool { job != nil && !isKept }
 
     /// The kind of the job whose outcome it is.
     package var job: ClusterName? {

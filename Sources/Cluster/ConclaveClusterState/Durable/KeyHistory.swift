@@ -59,7 +59,7 @@ extension DurableTable {
         for index in commit.steps.indices {
             switch commit.steps[index] {
             case .save: return
-            case .remember, .postpone, .setAside, .attempt, .mayWait, .trace, .recordError: break
+            case .remember, .postpone, .setAside, .flag, .attempt, .mayWait, .trace, .recordError: break
             default: hasTurn = true
             }
         }

@@ -25,7 +25,7 @@ package struct KeyBelongings: Sendable {
     package let outcomes: [InboxItem]
     package let jobs: [StartedJob]
     package let keptMessages: [InboxItem]
-    /// The jobs that have outlived an earlier deletion on purpose.
+    /// The jobs that have outlived an earlier deletion.
     package let keptJobs: [StartedJob]
 
     /// A timer counts by its name, because one that repeats gets a new id each time.
@@ -49,9 +49,9 @@ extension DurableTable {
         return KeyBelongings(
             timers: items.filter { $0.timer != nil },
             outcomes: items.filter { $0.job != nil },
-            jobs: records.filter { !$0.isDetached }.map(\.job),
+            jobs: records.filter { $0.bond == .attached }.map(\.job),
             keptMessages: items.filter { $0.timer == nil && $0.job == nil },
-            keptJobs: records.filter(\.isDetached).map(\.job)
+            keptJobs: records.filter { $0.bond != .attached }.map(\.job)
         )
     }
 

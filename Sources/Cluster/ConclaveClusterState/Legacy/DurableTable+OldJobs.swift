@@ -46,7 +46,7 @@ extension DurableTable {
         let inbox = inbox(of: id)
         guard state != nil || inbox != nil else { return }
         if jobs[id] == nil, var record = OldJob.record(id, state, inbox, number: jobs.next(), at: now) {
-            record.isDetached = self.state(of: record.job.starter) == nil
+            if self.state(of: record.job.starter) == nil { record.bond = .kept }
             jobs.add(record)
         } else if state != nil {
             // No release has written this state as a job. It stays as it is.

@@ -81,8 +81,8 @@ import Testing
         #expect(state.entries == ["one", "two"])
     }
 
-    @Test("a stored cast that no build reads is set aside, and an operator can retry it", .proves("function-3"))
-    func storedCastIsSetAside() throws {
+    @Test("a stored cast that no build reads is shown to operators, and still waits", .proves("function-3"))
+    func storedCastWaits() throws {
         let simulation = Simulation(seed: 1)
         let diaries = try DiaryCluster(simulation, servers: 1)
         try deploy(.newCaller, to: owner, diaries, simulation)
@@ -90,16 +90,14 @@ import Testing
         _ = try simulation.run { try await clerks.ask("a") { .stamp("one", $0) } }
         try deploy(.old, to: owner, diaries, simulation)
         try simulation.skip(by: .seconds(1000))
-        #expect(diaries.hasLogged("has set a message aside", on: owner))
-        try deploy(.new, to: owner, diaries, simulation)
+        #expect(diaries.hasLogged("waits for another build or an operator", on: owner))
         let directory = try #require(diaries.servers.cluster(on: owner)).durableActors
+        let listed = try simulation.run { try await directory.setAsideMessages() }
+        #expect(listed.map(\.messageJSON) == [#"{"stamp":{"arguments":{"entry":"one"}}}"#])
+        try deploy(.new, to: owner, diaries, simulation)
         let diary = try #require(try diaries.new("a", on: owner))
-        try simulation.run { () async throws in
-            let message = try #require(try await directory.setAsideMessages().first)
-            #expect(message.messageJSON == #"{"stamp":{"arguments":{"entry":"one"}}}"#)
-            try await directory.retry(message)
-            #expect(try await diary.wait { $0.stamps > 0 }.entries == ["one"])
-        }
+        let state = try simulation.run { try await diary.wait(timeout: .seconds(90)) { $0.stamps > 0 } }
+        #expect(state.entries == ["one"])
     }
 
     // CONCLAVE_SEEDS=1000 swift test --filter 'AgentUpgradeTests/deploymentUnderFaults'

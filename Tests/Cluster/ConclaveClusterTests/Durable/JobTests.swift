@@ -169,15 +169,15 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         let world = try JobWorld(servers: 1, limit: 1, JobWorld.taking(.seconds(3)))
         try world.start(["runs", "waits"])
         _ = try world.ask { .delete(starting: [Errand(name: "last")], keepsJobs: keepsJobs, $0) }
-        let earlier = ["runs", "waits"].map { ($0, [keepsJobs ? JobOutcome.done($0) : .cancelled]) }
-        let expected = Dictionary(uniqueKeysWithValues: earlier + [("last", [.done("last")])])
-        #expect(try world.outcomes(after: .seconds(10)) == expected)
+        let expected = Dictionary(uniqueKeysWithValues: ["runs", "waits", "last"].map { ($0, [JobOutcome.done($0)]) })
+        #expect(try world.outcomes(after: .seconds(10)) == (keepsJobs ? expected : [:]))
+        #expect(world.attempts.map(\.name) == (keepsJobs ? ["runs", "waits", "last"] : ["runs", "last"]))
     }
 
-    @Test("a job that has outlived a deletion outlives the next one too", .proves("job-9"))
+    @Test("a job that a deletion has kept outlives the next one too", .proves("job-9"))
     func deletedTwice() throws {
         let world = try JobWorld(servers: 1, JobWorld.taking(.seconds(3)))
-        _ = try world.ask { .delete(starting: [Errand(name: "a")], $0) }
+        _ = try world.ask { .delete(starting: [Errand(name: "a")], keepsJobs: true, $0) }
         _ = try world.ask { .delete($0) }
         #expect(try world.outcomes(after: .seconds(4)) == ["a": [.done("a")]])
     }

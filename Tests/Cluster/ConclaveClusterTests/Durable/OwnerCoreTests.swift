@@ -131,7 +131,7 @@ import Testing
             core.takeEffects(into: &effects)
             for effect in effects {
                 switch effect {
-                case .upkeep(.upkeep(_, _, .automatic)):
+                case .upkeep:
                     core.upkept(.failure(.notAdmitted(VersionGap(member: NodeID(2), needed: 3, found: nil))), at: now)
                 case .log(.warning, _, _): seen.append("warning")
                 default: seen.append("\(effect)".hasPrefix("offer") ? "offer" : "\(effect)")

@@ -188,7 +188,6 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
         try world.directory { directory in
             #expect(await reason { try await directory.changes(of: "typo").first { _ in true } } == .notFound)
             #expect(try await !directory.isFollowed(Journal.kind))
-            #expect(directory.access.replica.view.content.shards.version == .v3)
             _ = try await directory.changes(of: Journal.kind).first { _ in true }
             #expect(try await directory.isFollowed(Journal.kind))
         }

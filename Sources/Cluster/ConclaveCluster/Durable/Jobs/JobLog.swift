@@ -5,6 +5,8 @@ import ConclaveClusterState
 enum JobEvent {
     case reported(JobReport.Result, JobRecord)
     case hung(StartedJob)
+    /// The work has returned a value, but the table no longer has the job.
+    case outlivedRecord(StartedJob)
     /// The message for an outcome without a value cannot be encoded.
     case cannotEnd(StartedJob, any Error)
     case valuesWait
@@ -34,6 +36,9 @@ struct JobLog {
         case .hung(let job):
             let text = "ignores the cancellation of its task, and takes a slot until it returns. Let the work end early"
             write(.warning, job, text)
+        case .outlivedRecord(let job):
+            let text = "has returned a value after it has ended or its actor was deleted"
+            write(.warning, job, text + ". The value is discarded, but the work may have had its effect")
         case .cannotEnd(let job, let error): write(.error, job, "cannot end: " + String(forLog: "\(error)".shortened))
         }
     }
@@ -72,11 +77,7 @@ struct JobLog {
     }
 
     private func write(_ level: LogLine.Level, _ job: StartedJob, _ text: String) {
-        let fields = [
-            "kind": job.id.kind.text, "key": job.id.key.text, "starterKind": job.starter.kind.text,
-            "starterKey": job.starter.key.text,
-        ]
-        local.log(level, "the job \(job.id) of \(job.starter) \(text)", fields, printed: true)
+        local.log(level, aboutJob: job.id, of: job.starter, text)
     }
 
     private func warn(_ text: String) {
@@ -91,6 +92,27 @@ struct JobLog {
     private mutating func level(_ warningKind: WarningKind) -> LogLine.Level {
         let interval = local.times.warningInterval
         return warnings[warningKind, default: WarningLimit()].allows(at: local.now, every: interval) ? .warning : .debug
+    }
+}
+
+extension LocalServer {
+    fileprivate func log(_ level: LogLine.Level, aboutJob id: ActorKey, of starter: ActorKey, _ text: String) {
+        let fields = [
+            "kind": id.kind.text, "key": id.key.text, "starterKind": starter.kind.text, "starterKey": starter.key.text,
+        ]
+        log(level, "the job \(id) of \(starter) \(text)", fields, printed: true)
+    }
+
+    func log(_ outcome: DiscardedOutcome) {
+        let advice = "To get such outcomes, delete with keepingJobs"
+        switch outcome.subject {
+        case .success(let id):
+            let text = "has succeeded, but its actor is deleted. The result is discarded. "
+            log(.warning, aboutJob: id, of: outcome.starter, text + advice)
+        case .messages(let kind, let count):
+            let text = "is deleted, so the waiting outcomes of its jobs \(kind) are discarded, \(count) in all"
+            log(.warning, about: outcome.starter, "\(text). These jobs may have succeeded. \(advice)")
+        }
     }
 }
 

@@ -97,6 +97,12 @@ extension JobRunnerCore {
         let isAttempt = work.record.needsSlot
         if isAttempt { slots.free(work.key, isAbandoned: work.isAbandoned) }
         if work.isAbandoned { reportHungAttempts(of: work.key) }
+        if work.isRemoved, isAttempt {
+            switch exit {
+            case .returned, .returnedCancelled: emit(.log(.outlivedRecord(work.record.job)))
+            default: break
+            }
+        }
         let acceptsAnyValue = work.cancellation == .request || options.acceptsInterruptedValues || !isAttempt
         switch (exit, work.cancellation) {
         case (.returned(let message), _): report(.outcome(message), of: work)

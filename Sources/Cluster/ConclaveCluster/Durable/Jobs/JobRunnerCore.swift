@@ -43,6 +43,8 @@ struct JobRunnerCore {
         var cancellation: Cancellation?
         /// Whether the job continues without this worker, which still counts toward the limit.
         var isAbandoned = false
+        /// Whether the job has left the table while this worker had its claim.
+        var isRemoved = false
         /// Empty unless the work has saved one since the last report.
         var newCheckpoint: [UInt8] = []
         var savedCheckpointAt: Nanoseconds?
@@ -125,6 +127,7 @@ struct JobRunnerCore {
         if update.isComplete {
             for key in Set(held.keys).subtracting(update.claims.map(\.key)).sorted() { revoke(key) }
         }
+        for key in update.removed { if let token = held[key] { works[token]?.isRemoved = true } }
         // Claims that have ended come first, because they free slots.
         for (key, record) in update.claims where held[key] != record?.claim?.token { revoke(key) }
         for case (let key, let record?) in update.claims {

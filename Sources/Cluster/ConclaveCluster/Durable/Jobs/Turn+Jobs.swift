@@ -9,7 +9,7 @@ extension Turn {
     /// ```
     ///
     /// The job waits until a server that has called `ActorCluster.run` for its type has a free slot. Jobs have no
-    /// order. If a later turn deletes this actor, that cancels the job. After an operator's `delete`, no outcome comes.
+    /// order. If this actor is deleted, no outcome comes: see ``delete(keepingJobs:)``.
     ///
     /// - Throws: `ClusterError`, with `limit` if the job exceeds 240 KiB.
     @discardableResult

@@ -20,6 +20,7 @@ struct DurableOwner: Behavior {
         case offered(ClusterName, memberEpoch: UInt64, Result<ClusterAnswer, RaftError>)
         case calls([RoutedCall])
         case wakes([DurableTable.Wake])
+        case discarded([DiscardedOutcome])
         case loaded([(Gates.Slot, LoadedActor)])
         case capacities([ActorKey: InboxCapacity])
         case ran(ActorRef<Begin>, RunnerState)
@@ -106,6 +107,7 @@ struct DurableOwner: Behavior {
         case .offered(let kind, let memberEpoch, let result): core.offered(kind, memberEpoch: memberEpoch, result)
         case .calls(let calls): for (call, epoch) in calls { core.add(call, epoch: epoch) }
         case .wakes(let wakes): core.recordWakes(wakes)
+        case .discarded(let outcomes): for outcome in outcomes where outcome.witness == local.own { local.log(outcome) }
         case .loaded(let actors): for (slot, loaded) in actors { core.loaded(slot, loaded, at: time) }
         case .capacities(let capacities): core.endWaits(capacities, at: time.now)
         case .ran(let runner, let runnerState):
@@ -182,6 +184,7 @@ struct DurableOwner: Behavior {
         if !exchange(&isFollowing, with: true) {
             replica.view.changes.subscribe(myself) { .check }
             replica.view.wakes.subscribe(myself) { .wakes($0) }
+            replica.view.discardedOutcomes.subscribe(myself) { .discarded($0) }
             ticker.start(context)
         }
         follow(myself)

@@ -72,11 +72,12 @@ extension HeldTurn {
     }
 
     /// How a turn failed, which decides what happens to an inbox item.
-    enum Failure {
+    enum Failure: Equatable {
         /// Tried again after 1, 2, 4 and 8 s, and then set aside.
         case ordinary
-        /// This build cannot read the message. The pauses leave time for a rolling upgrade.
-        case unreadable
+        /// This build cannot read the message, so it keeps its place until another build can. If it is overdue,
+        /// operators see it, and may discard it.
+        case unreadable(isOverdue: Bool)
         /// The message is not at fault, so it waits as long as necessary.
         case obstacle
         /// Set aside at once.
@@ -92,12 +93,16 @@ extension HeldTurn {
         if failure == .obstacle {
             steps = [.postpone(item.id, failures: 0, pause: Duration.seconds(5).microseconds)]
             warning = "has a message that must wait: " + reason
+        } else if case .unreadable(let isOverdue) = failure {
+            steps = [.postpone(item.id, failures: 0, pause: Duration.seconds(60).microseconds)]
+            if isOverdue { steps.append(.flag(item.id, reason: reason.shortened)) }
+            warning = "has a message that waits for another build\(isOverdue ? " or an operator" : ""): " + reason
         } else if failure == .fatal || item.failures + 1 >= DurableLimit.failures {
             steps = [.setAside(item.id, reason: reason.shortened)]
             warning = "has set a message aside: " + reason
         } else {
             // `DurableTable` relies on each pause being twice the previous one, so no pause may reach the maximum.
-            let backoff = Backoff(minimum: .seconds(failure == .ordinary ? 1 : 60), maximum: .seconds(86_400))
+            let backoff = Backoff(minimum: .seconds(1), maximum: .seconds(86_400))
             let pause = backoff.delay(afterFailures: Int(item.failures))
             steps = [.postpone(item.id, failures: 1, pause: pause.microseconds)]
             warning = "will try a message again: " + reason

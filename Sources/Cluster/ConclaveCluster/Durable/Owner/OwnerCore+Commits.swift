@@ -32,7 +32,7 @@ extension OwnerCore {
             if result == .appliedInCycle {
                 let text =
                     "is in a cycle of full inboxes, whose actors wait for each other. They continue in extra room"
-                report(.cycle, about: actor, at: now, text + ". If that fills too, their messages are set aside")
+                report(.cycle, about: actor, at: now, text + ". If that fills too, their turns fail")
             }
             // If the batch was repeated, the replica's own wake came while these turns still hid their items.
             var mayHaveMail = !isolatedRetries.isEmpty && isolatedRetries[0] == gates.id(of: slot)

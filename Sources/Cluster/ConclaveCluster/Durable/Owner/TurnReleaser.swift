@@ -69,8 +69,13 @@ struct TurnReleaser {
         }
         for line in turn.lines { local.log(line, of: actor) }
         guard let warning = turn.warning else { return }
-        let isSetAside = if case .setAside? = turn.steps.first { true } else { false }
-        local.log(isSetAside ? .error : .warning, about: actor, String(forLog: warning.shortened))
+        let needsOperator = turn.steps.contains { step in
+            switch step {
+            case .setAside, .flag: true
+            default: false
+            }
+        }
+        local.log(needsOperator ? .error : .warning, about: actor, String(forLog: warning.shortened))
     }
 }
 

@@ -177,7 +177,7 @@ final class DurableWorkload: ActorWorkload {
                 return runState.fail("inboxes", "a message for \(message.key) was set aside: \(message.reason)")
             }
             runState.record("retry a message for \(message.key) that was set aside: \(message.reason)")
-            hasRetriedMail.withLock { $0 = true }
+            if !message.keepsPlace { hasRetriedMail.withLock { $0 = true } }
             try await directory.retry(message)
         }
     }

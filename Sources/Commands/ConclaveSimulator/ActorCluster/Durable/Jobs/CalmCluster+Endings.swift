@@ -15,7 +15,7 @@ extension CalmCluster {
         try await start((1...slots).map { Import(number: -$0, steps: nil) }, by: Self.starters[1])
         try await finish(3 * slots)
         try await delete(Self.starters[1])
-        try await finish(slots, cancelled: Set(-slots ... -1), by: Self.starters[1])
+        try await finishDeleted(Self.starters[1])
     }
 
     /// Each job needs three attempts. Retries that came first would delay the last job by two for each other job.
@@ -37,7 +37,7 @@ extension CalmCluster {
         _ = try await firstAttempt(of: 1)
         try await finish(1, by: Self.starters[1])
         try await delete()
-        try await finish(1, cancelled: [0])
+        try await finishDeleted()
         try await wait("an attempt hangs too long", for: round * 2) { attempts.allSatisfy { $0.endedAt != nil } }
     }
 

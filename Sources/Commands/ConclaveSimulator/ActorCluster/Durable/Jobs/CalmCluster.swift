@@ -70,6 +70,20 @@ struct CalmCluster {
         }
     }
 
+    /// Waits until the jobs of a deleted starter have ended. No outcome may have stored it again.
+    func finishDeleted(_ starter: String = starters[0]) async throws {
+        let directory = try program.cluster.durableActors
+        let end = now + Self.timeout
+        var actor = try await directory.actor(starter, of: Customer.kind)
+        while actor.jobCount > 0 {
+            try Unsettled.unless(now < end, "a job of the deleted \(starter) does not end")
+            await pass(.milliseconds(50))
+            actor = try await directory.actor(starter, of: Customer.kind)
+        }
+        let isGone = actor.stateJSON == nil && actor.waitingMessages == 0
+        try Unsettled.unless(isGone, "the deleted \(starter) has got the outcome of a job")
+    }
+
     // MARK: Faults and time
 
     /// - Parameter fault: gets the server's place in a plan.

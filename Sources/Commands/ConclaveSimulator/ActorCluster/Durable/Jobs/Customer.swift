@@ -29,7 +29,7 @@ struct Customer: DurableBehavior, Equatable, Sendable {
     struct Entry: Codable, Equatable, Sendable {
         let number: Int
         let kind: String
-        /// Nil if only an outcome is known, as after a deletion.
+        /// Nil if only an outcome is known, which no rule allows.
         let job: JobID?
         var needsNewBuild = false
         var isCancelled = false

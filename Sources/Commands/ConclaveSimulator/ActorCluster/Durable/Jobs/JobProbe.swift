@@ -184,12 +184,13 @@ extension CalmCluster {
         try await finish(2, cancelled: [1])
     }
 
-    /// A deletion cancels the job of an earlier turn, and not that of its own.
+    /// A deletion cancels the job of an earlier turn, and not that of its own. Neither outcome arrives.
     fileprivate func probeDeletion() async throws {
         try await start([Import(number: 0, steps: nil)])
         _ = try await firstAttempt(of: 0)
         try await delete(starting: Import(number: 1, steps: 1))
-        try await finish(2, cancelled: [0])
+        try await finishDeleted()
+        try Unsettled.unless(attempts(of: 1).contains(where: \.hasValue), "the job of a deleting turn has not run")
     }
 
     /// The import takes longer than its timeout, which each checkpoint restarts.

@@ -25,9 +25,9 @@ final class ProfileLoad: Sendable {
         keys = (0..<2).map { "profile-\(runState.simulation.seed % 100)-\($0)" }
     }
 
-    /// Whether the old build has set a grant aside, as it does after 15 minutes.
+    /// Whether it is a grant that the old build cannot read. Operators see that after 15 minutes.
     static func needsNewBuild(_ message: DurableDirectory.SetAsideMessage) -> Bool {
-        message.kind == ProfileCard.kind && message.messageJSON.contains("\"bonus\"")
+        message.keepsPlace && message.kind == ProfileCard.kind && message.messageJSON.contains("\"bonus\"")
     }
 
     func work(on program: DurableProgram, _ random: inout SimulationRandom) {
