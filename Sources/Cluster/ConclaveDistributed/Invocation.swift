@@ -52,7 +52,7 @@ extension ClusterActorSystem {
                 throw RemoteError(typeName: "WrongArgument", text: "\(place) is missing")
             }
             defer { if arguments.isEmpty { entry.leave() } }
-            do { return try system.coder.decode(Value.self, from: bytes) } catch {
+            do { return try system.coder.decodeWhole(Value.self, from: bytes) } catch {
                 throw RemoteError(typeName: "WrongArgument", text: "\(place) is no \(Value.self): \(error.text)")
             }
         }

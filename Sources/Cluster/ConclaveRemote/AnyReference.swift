@@ -1,4 +1,5 @@
 package import Conclave
+import ConclaveBytes
 
 /// A reference that travels without its message type. `RemoteNode.resolve` gives it one again.
 package struct AnyReference: Codable, Sendable {
@@ -14,6 +15,8 @@ package struct AnyReference: Codable, Sendable {
 
     package func encode(to encoder: any Encoder) throws { try actor.encode(to: encoder) }
 }
+
+extension AnyReference: FullyCoded {}
 
 extension RemoteNode {
     /// Nil if the reference is a local one with another message type.

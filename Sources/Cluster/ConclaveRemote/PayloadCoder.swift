@@ -16,8 +16,9 @@ package final class PayloadCoder {
     package func encode(_ value: some Encodable) throws(RemoteError) -> [UInt8] {
         var bytes: [UInt8] = []
         let encoding = Encoding(directory, to: nil)
+        let limit = directory.options.messageLimitBytes
         do {
-            try WireFormat.encode(value, into: &bytes, limit: directory.options.messageLimitBytes, context: encoding)
+            try WireFormat.encodeWhole(value, into: &bytes, limit: limit, context: encoding, userInfo: userInfo)
         } catch {
             throw RemoteError(error)
         }
@@ -31,12 +32,24 @@ package final class PayloadCoder {
             throw RemoteError(error)
         }
     }
+
+    /// Like `decode`, but refuses a value with a set field that the type would ignore.
+    package func decodeWhole<Value: Codable>(_ type: Value.Type, from bytes: [UInt8]) throws(RemoteError) -> Value {
+        let reading = PayloadReading(self)
+        do {
+            return try bytes.withUnsafeBytes {
+                try WireFormat.decodeMessage(type, from: $0, context: reading) { reading.references = ReferenceCount() }
+            }
+        } catch {
+            throw RemoteError(error)
+        }
+    }
 }
 
 /// The context in which one such value is decoded.
 final class PayloadReading: DecodingContext {
     private let coder: PayloadCoder
-    private var references = ReferenceCount()
+    fileprivate var references = ReferenceCount()
 
     fileprivate init(_ coder: PayloadCoder) { self.coder = coder }
 

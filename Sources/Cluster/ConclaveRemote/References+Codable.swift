@@ -11,6 +11,8 @@ extension ActorRef: Codable where Message: Codable {
             self = try incoming.reference(at: wireBytes(of: decoder))
         } else if let payload = context as? PayloadReading {
             self = try payload.reference(at: wireBytes(of: decoder))
+        } else if let copy = context as? LocalCopy {
+            self = try copy.read(from: decoder)
         } else {
             throw IncomingMessage.missing(in: decoder, reading: Self.self)
         }
@@ -21,6 +23,7 @@ extension ActorRef: Codable where Message: Codable {
     /// - Throws: `EncodingError` with any other encoder, such as JSON's.
     public func encode(to encoder: any Encoder) throws {
         let known = wireContext(of: encoder) as? Encoding
+        if known == nil, try LocalCopy.write(self, to: encoder) { return }
         var container = encoder.singleValueContainer()
         if known == nil, wireContext(of: encoder) is any ReferenceSkipper { return try container.encodeNil() }
         let encoding = try known ?? OutgoingMessage.of(encoder, writing: Self.self)
@@ -38,6 +41,8 @@ extension Reply: Codable where Value: Codable {
             self = try incoming.reply(at: decoder.singleValueContainer().decode(Int.self))
         } else if let reader = context as? any ReplyReader {
             self = try reader.reply(at: decoder.singleValueContainer().decode(Int.self))
+        } else if let copy = context as? LocalCopy {
+            self = try copy.read(from: decoder)
         } else if let reader = decoder.userInfo[.repliesInJSON] as? any ReplyReader {
             self = try reader.reply(at: 0)
         } else {
@@ -55,6 +60,7 @@ extension Reply: Codable where Value: Codable {
             return try container.encodeNil()
         }
         let writer = context is OutgoingMessage ? nil : context as? any ReplyWriter
+        if writer == nil, !(context is OutgoingMessage), try LocalCopy.write(self, to: encoder) { return }
         let index = try writer?.index(of: self) ?? OutgoingMessage.of(encoder, writing: Self.self).add(self)
         var container = encoder.singleValueContainer()
         try container.encode(index)

@@ -85,7 +85,8 @@ import Testing
     }
 
     /// Hides its set in a string, and has properties that it does not encode.
-    private struct Custom: Contents {
+    private struct Custom: Contents, HasUnstoredProperties {
+        static let unstoredProperties: Set<String> = ["cache", "process"]
         var numbers: Set<Int> = []
         var cache: [Int] = []
         var process = UUID()
@@ -119,6 +120,17 @@ import Testing
         #expect(try run(Custom.self) == nil)
         #expect(try run(Local.self) == nil)
     }
+
+    private struct Forgetful: Contents {
+        enum CodingKeys: CodingKey { case sum }
+        var sum = 0, count = 0
+
+        init(_ node: NodeID) {}
+        mutating func add(_ number: Int) { count += 1 }
+    }
+
+    @Test("a machine whose snapshot would lose a property fails, and the violation names it", .proves("types-20"))
+    func lostProperty() throws { #expect(try run(Forgetful.self)?.contains("Forgetful.count") == true) }
 
     private class Base { var number = 0 }
     private final class Ring: Base { weak var next: Ring? }

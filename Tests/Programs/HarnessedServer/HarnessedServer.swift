@@ -48,6 +48,7 @@ func serveAlone(_ server: HarnessEnvironment) async throws {
 
 /// Counts its commands. It answers a query with the number that it has got from a snapshot.
 struct Tally: CodableStateMachine {
+    static let unstoredProperties: Set<String> = ["appliedHere"]
     private enum CodingKeys: CodingKey { case total }
     var total = 0
     var appliedHere = 0

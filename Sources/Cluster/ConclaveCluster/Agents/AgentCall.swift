@@ -1,4 +1,5 @@
 public import Conclave
+import ConclaveBytes
 
 /// The message of a ``RemoteAgent``: a function, and the reply that takes its result.
 public struct AgentCall<State: RemoteAgentState>: Sendable {
@@ -10,11 +11,13 @@ public struct AgentCall<State: RemoteAgentState>: Sendable {
     }
 }
 
+extension AgentCall: FullyCoded {}
+
 extension AgentCall: Codable {
     /// Reads a call from another server.
     ///
     /// - Throws: a `RemoteError` with the type name `UnknownFunction` if this build has not registered the function.
-    ///   Another error if the arguments are unreadable, or if one is set that this build does not know.
+    ///   Another error if the arguments are unreadable.
     public init(from decoder: any Decoder) throws {
         let name = try decoder.container(keyedBy: CallField.self).decode(String.self, forKey: .name)
         body = try State.function(named: name).readCall(from: decoder, addsReply: false)

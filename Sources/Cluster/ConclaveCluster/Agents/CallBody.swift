@@ -1,5 +1,4 @@
 import Conclave
-import ConclaveCoding
 import ConclaveRemote
 import ConclaveText
 
@@ -67,30 +66,6 @@ extension AgentFunction {
         let fields = try decoder.container(keyedBy: CallField.self)
         let reply =
             try addsReply ? Reply<Output>(from: decoder) : fields.decodeIfPresent(Reply<Output>.self, forKey: .reply)
-        let function = try readWhole(from: decoder) ?? fields.decode(Self.self, forKey: .arguments)
-        return TypedCall(function: function, reply: reply)
+        return TypedCall(function: try fields.decode(Self.self, forKey: .arguments), reply: reply)
     }
-
-    /// Throws if an argument is set that this build does not know. Returns nil if `uncheckedField` returns nil.
-    private static func readWhole(from decoder: any Decoder) throws -> Self? {
-        guard let bytes = try uncheckedField(CallField.arguments.rawValue, of: decoder) else { return nil }
-        let context = wireContext(of: decoder)
-        do {
-            return try WireFormat.decodeWhole(
-                ArgumentField<Self>.self,
-                from: bytes,
-                context: context,
-                encodingContext: IgnoredReplies()
-            ).arguments
-        } catch {
-            let cause = RemoteError(error)
-            let text = "the agent's build cannot read the function \"\(name.excerpt)\": \(cause.text)"
-            throw RemoteError(typeName: cause.typeName, text: text + ". Deploy builds that agree on its arguments")
-        }
-    }
-}
-
-/// Gives the paths in errors their usual start.
-private struct ArgumentField<Function: Codable>: Codable {
-    let arguments: Function
 }

@@ -202,7 +202,7 @@ extension TypedJSON {
         guard let copy = try? read(Value.self, from: shown), try text(of: copy) == shown,
             try WireFormat.contentDigest(of: copy) != WireFormat.contentDigest(of: original)
         else { return edited }
-        let forms = try [original, copy, edited].map { try encodeDurable($0, limit: .max) }
+        let forms = try [original, copy, edited].map { try encodeDurable($0, limit: .max, checksProperties: false) }
         let bytes = try WireFormat.restoring(forms[0], copiedAs: forms[1], in: forms[2])
         guard let merged = try? bytes.withUnsafeBytes({ try WireFormat.decode(Value.self, from: $0, context: nil) }),
             try text(of: merged) == text(of: edited)

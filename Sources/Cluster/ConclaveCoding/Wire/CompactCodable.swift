@@ -20,8 +20,9 @@
 /// }
 /// ```
 ///
-/// To stay compatible with other builds, add values only at the end. An older build skips them, and a newer build
-/// checks ``CompactReader/isAtEnd``. An enum writes a number for its case first, and throws if it reads an unknown one.
+/// To stay compatible with other builds, add optional values only at the end. An older build refuses a message in which
+/// one is not nil, and a newer build checks ``CompactReader/isAtEnd``. An enum writes a number for its case first, and
+/// throws if it reads an unknown one.
 ///
 /// The protocol supplies `Codable`. Other formats, such as JSON, show the values as an array.
 public protocol CompactCodable: Codable {

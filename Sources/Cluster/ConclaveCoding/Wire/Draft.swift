@@ -72,6 +72,10 @@ final class Draft {
     @exclusivity(unchecked) private var otherBytes = 0
     /// Nil until a large record gets a nested container.
     var fieldIndex: FieldIndex?
+    /// The outermost type, while each value so far has a complete `CodedForm`. Nil if no caller asks.
+    @exclusivity(unchecked) var completeType: Any.Type?
+    /// Those of the value that is being encoded. See `CodedForm`.
+    @exclusivity(unchecked) var nestedKeys: Any.Type?
 
     /// Calls `body` with an empty draft.
     @inline(__always)
@@ -166,7 +170,11 @@ final class Draft {
         let part = addValue(to: parent, name: name)
         guard halt == nil else { throw haltError }
         calls += 1
-        defer { calls -= 1 }
+        let outerKeys = nestedKeys.take()
+        defer {
+            calls -= 1
+            nestedKeys = outerKeys
+        }
         do {
             try value.encode(to: WireEncoder(draft: self, part: part))
             if purpose.marksOrder { try OrderMark(of: T.self)?.append(to: part, in: self) }
@@ -176,6 +184,9 @@ final class Draft {
             parts[parent].count -= 1
             if parts[parent].kind == .single { parts[parent].kind = .empty }
             throw error
+        }
+        if let completeType, !CodedForm(type(of: value), nestedKeys: nestedKeys, in: completeType).isComplete {
+            self.completeType = nil
         }
     }
 

@@ -30,7 +30,7 @@ extension Reading {
     func foundationValue<T>(at place: Place, else decode: () throws -> T) throws -> T {
         // SAFETY: each cast is from the type that `T` is.
         func cast<U>(_ value: U) -> T {
-            log?.recordRead(at: place.offset)
+            recordRead(at: place.offset)
             return unsafeBitCast(value, to: T.self)
         }
         switch tag(at: place) {
@@ -44,7 +44,7 @@ extension Reading {
             if let id = UUID(wireText: input[input.content(at: place.offset)]) { return cast(id) }
         case Tag.record where T.self == Decimal.self:
             if let decimal = DecimalReader.read(at: place.offset, in: input) {
-                log?.recordWholeRead(at: place.offset)
+                recordWholeRead(at: place.offset)
                 return unsafeBitCast(decimal, to: T.self)
             }
         default: break

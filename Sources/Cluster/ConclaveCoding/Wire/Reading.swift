@@ -28,6 +28,9 @@ final class Reading {
     @exclusivity(unchecked) var optionalPayload: Int?
     /// The field that was read last. Most types read their fields in the order in which they write them.
     @exclusivity(unchecked) var lastField = (record: -1, value: 0)
+    /// How many values were read behind all earlier ones, without nils. Negative if that says nothing about the rest.
+    @exclusivity(unchecked) private(set) var readsInOrder = 0
+    @exclusivity(unchecked) private var furthestRead = -1
 
     init(_ input: WireBytes, context: AnyObject?, log: ReadLog?) {
         self.input = input
@@ -106,7 +109,7 @@ final class Reading {
 
     func readNil(at place: Place) -> Bool {
         guard !isHalted && tag(at: place) == Tag.null else { return false }
-        recordRead(at: place.offset)
+        log?.recordRead(at: place.offset)
         return true
     }
 
@@ -132,7 +135,10 @@ final class Reading {
         guard tag == Tag.list || tag == Tag.bytes else { throw mismatch([Any].self, "a list", place) }
         let content = input.content(at: place.offset)
         if tag == Tag.list || content.isEmpty { recordRead(at: place.offset) }
-        if tag == Tag.bytes { return (content.count, content.lowerBound) }
+        if tag == Tag.bytes {
+            readsInOrder = .min
+            return (content.count, content.lowerBound)
+        }
         var count = 0
         var cursor = content.lowerBound
         while cursor < content.upperBound {
@@ -159,6 +165,7 @@ final class Reading {
             return try T(from: WireDecoder(reading: self, place: place))
         } catch {
             log?.forgetReads(from: readCount)
+            readsInOrder = .min
             throw error
         }
     }
@@ -218,8 +225,19 @@ final class Reading {
     }
 
     @inline(__always)
-    private func recordRead(at offset: Int) {
+    func recordRead(at offset: Int) {
         log?.recordRead(at: offset)
+        guard offset > furthestRead else { return }
+        furthestRead = offset
+        readsInOrder += 1
+    }
+
+    /// Records a container and all its content.
+    func recordWholeRead(at offset: Int) {
+        log?.recordWholeRead(at: offset)
+        guard offset > furthestRead else { return }
+        furthestRead = input.end(at: offset) - 1
+        readsInOrder += input.countValues(at: offset)
     }
 
     // MARK: Errors

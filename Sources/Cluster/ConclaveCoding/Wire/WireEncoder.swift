@@ -52,6 +52,7 @@ struct RecordEncoder<Key: CodingKey>: RecordEncoding {
     func encode(_ value: UInt128, forKey key: Key) throws { try draft.put(value, in: part, name: key.stringValue) }
 
     func nestedContainer<Nested: CodingKey>(keyedBy: Nested.Type, forKey key: Key) -> KeyedEncodingContainer<Nested> {
+        draft.nestedKeys = keyedBy
         let nested = draft.nestedContainer(.record, in: part, name: key.stringValue)
         return AnyContainers.of(keyedBy).encoding(nested, of: draft)
     }

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveCoding
 import ConclaveText
 import RaftCore
 
@@ -34,6 +35,9 @@ final class IncomingMessage: @unchecked Sendable {
     }
 
     var isMessage: Bool { header.kind != .value }
+
+    /// Services get only the cluster's own messages.
+    private var isForService: Bool { header.target <= UInt8.max }
 
     /// Delivers the value, or makes it a dead letter and fails its asks.
     func deliver(_ payload: UnsafeRawBufferPointer) {
@@ -102,6 +106,15 @@ final class IncomingMessage: @unchecked Sendable {
 
     // MARK: For the recipient
 
+    /// Refuses a message with a field that the type would ignore. A service skips such a field, so that a later release
+    /// can add one.
+    func readMessage<Message: Codable>(_ payload: UnsafeRawBufferPointer) throws -> Message {
+        guard !isForService else { return try WireFormat.decode(Message.self, from: payload, context: self) }
+        return try WireFormat.decodeMessage(Message.self, from: payload, context: self) {
+            references = ReferenceCount()
+        }
+    }
+
     /// Call this when a message is decoded. If there is a result, send the message through it.
     func acceptMessage() -> WaitingMessage? {
         accept()
@@ -151,8 +164,7 @@ final class IncomingMessage: @unchecked Sendable {
     private func finishWithoutRecipient() {
         dropReplies(isMessage ? .noProcess : .unanswered) { _ in true }
         guard isMessage else { return recordLate() }
-        // Smaller numbers are services, which get only the cluster's own messages.
-        if header.target > UInt8.max {
+        if !isForService {
             session.directory.root.recordDeadLetter(for: "the ended actor \(header.target)", of: Any.self, .noProcess)
         }
         returnCredit()

@@ -30,7 +30,7 @@ final class OutgoingMessage: Encoding, @unchecked Sendable {
         super.init(directory, to: server)
         var bytes: [UInt8] = []
         do {
-            try WireFormat.encode(value, into: &bytes, limit: limitBytes, context: self)
+            try WireFormat.encodeWhole(value, into: &bytes, limit: limitBytes, context: self)
         } catch {
             throw RemoteError(error)
         }

@@ -26,7 +26,7 @@ protocol OpenReply: Recipient {
     func release()
 }
 
-final class ExportedActor<Message: Decodable>: Recipient {
+final class ExportedActor<Message: Codable>: Recipient {
     private let actor: ActorRef<Message>
 
     init(_ actor: ActorRef<Message>) { self.actor = actor }
@@ -34,12 +34,20 @@ final class ExportedActor<Message: Decodable>: Recipient {
     var valueType: Any.Type { Message.self }
 
     func deliver(_ payload: UnsafeRawBufferPointer, for incoming: IncomingMessage) throws {
-        send(try read(payload, for: incoming), incoming)
+        send(try readMessage(payload, for: incoming), incoming)
     }
 
     func decode(_ payload: UnsafeRawBufferPointer, for incoming: IncomingMessage) throws -> Delivery {
-        var message = Decoded<Message>(try read(payload, for: incoming))
+        var message = Decoded<Message>(try readMessage(payload, for: incoming))
         return { self.send(message.take(), $0) }
+    }
+
+    @inline(__always)
+    private func readMessage(_ payload: UnsafeRawBufferPointer, for incoming: IncomingMessage) throws -> sending Message
+    {
+        // SAFETY: the message was just decoded, so nothing else refers to it.
+        nonisolated(unsafe) let message: Message = try incoming.readMessage(payload)
+        return message
     }
 
     private func send(_ message: consuming sending Message, _ incoming: IncomingMessage) {

@@ -1,3 +1,4 @@
+internal import ConclaveBytes
 internal import ConclaveRaft
 internal import RaftCore
 
@@ -48,7 +49,9 @@ struct CodableStateChecker {
     {
         guard samples[count] != nil || isDue(count) else { return nil }
         let sample: Sample
-        do { sample = try Self.sample(machine, of: server) } catch let error as UnreadableState {
+        do {
+            sample = try Self.sample(machine, of: server)
+        } catch let error where error is UnreadableState || error is LostProperties {
             return "replicated state: after \(count) entries no snapshot of server \(server) can succeed: \(error)"
         } catch {
             // A machine's own `writeSnapshot` may fail at times. The server reports that, and tries again.

@@ -1,3 +1,6 @@
+import Conclave
+import ConclaveBytes
+
 #if canImport(FoundationEssentials)
     package import FoundationEssentials
 #else
@@ -23,14 +26,27 @@ package enum MachineJSON {
     private static var wholeMark: UInt8 { UInt8(ascii: "\n") }
 
     /// Encodes a value for other builds, and marks it if this build reads all of it.
+    ///
+    /// Throws `LostProperties` if the decoded copy lacks the value of a stored property.
+    ///
     /// - Parameter ifUnreadable: called if this build cannot decode the result. By default, it throws the error.
     static func encodeMarked<Value: Codable>(
         _ value: Value,
         ifUnreadable: (Data, any Error) throws -> Void = { throw $1 }
     ) throws -> Data {
         let data = try encode(value)
-        if case .success = Result(catching: { try decodeWhole(Value.self, data) }) { return data + [wholeMark] }
-        do { _ = try decode(Value.self, data) } catch { try ifUnreadable(data, error) }
+        func requireProperties(in copy: Value, unreadKeys: Set<String> = []) throws {
+            try PropertyCheck.run(on: value, listed: listedAsUnstored, unreadKeys: unreadKeys) { (copy, true) }
+        }
+        if let own = try? decode(WatchedWithKeys<Value>.self, data) {
+            try requireProperties(in: own.value, unreadKeys: own.unreadKeys)
+            if own.skipped.isEmpty || (try? decodeWhole(Value.self, data)) != nil { return data + [wholeMark] }
+            return data
+        }
+        switch Result(catching: { try decode(Value.self, data) }) {
+        case .success(let copy): try requireProperties(in: copy)
+        case .failure(let error): try ifUnreadable(data, error)
+        }
         return data
     }
 

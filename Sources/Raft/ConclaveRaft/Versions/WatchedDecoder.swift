@@ -17,6 +17,21 @@ struct Watched<Value: Decodable>: Decodable {
     }
 }
 
+/// Like `Watched`. It also notes each key that the type has not asked for, even if its `CodingKeys` have it.
+struct WatchedWithKeys<Value: Decodable>: Decodable {
+    let value: Value
+    let skipped: Set<String>
+    /// Names, without paths.
+    let unreadKeys: Set<String>
+
+    init(from decoder: any Decoder) throws {
+        let watched = WatchedDecoder(decoder, notes: Notes(unreadKeys: []))
+        value = try watched.decode(Value.self)
+        skipped = watched.skippedPaths
+        unreadKeys = watched.notes.unreadKeys ?? []
+    }
+}
+
 /// Whether decoding a value reads `userInfo`, also if it then fails.
 struct UserInfoUse<Value: Decodable>: Decodable {
     let isUsed: Bool
@@ -24,11 +39,18 @@ struct UserInfoUse<Value: Decodable>: Decodable {
     init(from decoder: any Decoder) {
         let watched = WatchedDecoder(decoder)
         _ = try? watched.decode(Value.self)
-        isUsed = watched.userInfoReads.count > 0
+        isUsed = watched.notes.hasReadUserInfo
     }
 }
 
-private final class Counter { var count = 0 }
+/// What all parts of one value share.
+private final class Notes {
+    var hasReadUserInfo = false
+    /// Nil if no caller asks.
+    var unreadKeys: Set<String>?
+
+    init(unreadKeys: Set<String>? = nil) { self.unreadKeys = unreadKeys }
+}
 
 /// Decodes one JSON value with Foundation's decoder, and records what the type leaves out: keys that none of its
 /// `CodingKey` types has, and the end of an array.
@@ -42,17 +64,18 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
     /// Parts that were passed on as containers or decoders. They are complete when this value is.
     private var open: [(name: String, part: WatchedDecoder)] = []
     private var skippedInParts: Set<String> = []
-    /// Shared with all parts.
-    let userInfoReads: Counter
+    /// Empty unless `notes` collects the unread keys.
+    private var readKeys: Set<String> = []
+    let notes: Notes
 
-    init(_ base: any Decoder, userInfoReads: Counter = Counter()) {
+    init(_ base: any Decoder, notes: Notes = Notes()) {
         self.base = base
-        self.userInfoReads = userInfoReads
+        self.notes = notes
     }
 
     var codingPath: [any CodingKey] { base.codingPath }
     var userInfo: [CodingUserInfoKey: Any] {
-        userInfoReads.count += 1
+        notes.hasReadUserInfo = true
         return base.userInfo
     }
 
@@ -63,10 +86,18 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
         if hasUnreadElements { paths.insert("[]") }
         // A type without properties asks for no container.
         guard let object = object ?? (hasNoKeys ? nil : try? base.container(keyedBy: AnyKey.self)) else { return paths }
-        for key in object.allKeys where !knows(key.stringValue) && (try? object.decodeNil(forKey: key)) != true {
-            paths.insert(key.stringValue)
+        for key in object.allKeys where !readKeys.contains(key.stringValue) {
+            notes.unreadKeys?.insert(key.stringValue)
+            if !knows(key.stringValue) && (try? object.decodeNil(forKey: key)) != true { paths.insert(key.stringValue) }
         }
         return paths
+    }
+
+    /// Notes that the type asks for the value of this key.
+    func read(_ key: some CodingKey) -> AnyKey {
+        let key = AnyKey(key)
+        if notes.unreadKeys != nil { readKeys.insert(key.stringValue) }
+        return key
     }
 
     private func knows(_ key: String) -> Bool {
@@ -105,7 +136,7 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
     }
 
     func decodePart<Value: Decodable>(_ type: Value.Type, named name: String, from base: any Decoder) throws -> Value {
-        let part = WatchedDecoder(base, userInfoReads: userInfoReads)
+        let part = WatchedDecoder(base, notes: notes)
         let value = try Value(from: part)
         for path in part.skippedPaths { skippedInParts.insert("\(name).\(path)") }
         return value
@@ -118,7 +149,7 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
         _ body: (WatchedDecoder) throws -> Result
     ) rethrows -> Result {
         let earlier = name == WatchedArray.elementName ? nil : open.first { $0.name == name }?.part
-        let part = earlier ?? WatchedDecoder(base, userInfoReads: userInfoReads)
+        let part = earlier ?? WatchedDecoder(base, notes: notes)
         let result = try body(part)
         if earlier == nil { open.append((name, part)) }
         return result
@@ -153,12 +184,17 @@ private struct WatchedObject<Key: CodingKey>: KeyedDecodingContainerProtocol {
     var allKeys: [Key] { base.allKeys.compactMap { Key(stringValue: $0.stringValue) } }
 
     func contains(_ key: Key) -> Bool { base.contains(AnyKey(key)) }
-    func decodeNil(forKey key: Key) throws -> Bool { try base.decodeNil(forKey: AnyKey(key)) }
-    func decode(_ type: Int128.Type, forKey key: Key) throws -> Int128 { try base.decode(type, forKey: AnyKey(key)) }
-    func decode(_ type: UInt128.Type, forKey key: Key) throws -> UInt128 { try base.decode(type, forKey: AnyKey(key)) }
+    func decodeNil(forKey key: Key) throws -> Bool { try base.decodeNil(forKey: owner.read(key)) }
+    func decode(_ type: Int128.Type, forKey key: Key) throws -> Int128 {
+        try base.decode(type, forKey: owner.read(key))
+    }
+
+    func decode(_ type: UInt128.Type, forKey key: Key) throws -> UInt128 {
+        try base.decode(type, forKey: owner.read(key))
+    }
 
     func decode<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value {
-        if isPlain(type) { return try base.decode(type, forKey: AnyKey(key)) }
+        if isPlain(type) { return try base.decode(type, forKey: owner.read(key)) }
         return try owner.decodePart(type, named: key.stringValue, from: part(key))
     }
 
@@ -173,14 +209,14 @@ private struct WatchedObject<Key: CodingKey>: KeyedDecodingContainerProtocol {
     func superDecoder() throws -> any Decoder { owner.openPart(named: "super", from: try base.superDecoder()) { $0 } }
 
     func superDecoder(forKey key: Key) throws -> any Decoder {
-        owner.openPart(named: key.stringValue, from: try base.superDecoder(forKey: AnyKey(key))) { $0 }
+        owner.openPart(named: key.stringValue, from: try base.superDecoder(forKey: owner.read(key))) { $0 }
     }
 
     private func part(_ key: Key) throws -> any Decoder {
         guard contains(key) else {
             throw DecodingError.keyNotFound(key, .init(codingPath: codingPath, debugDescription: "The key is missing."))
         }
-        return try base.superDecoder(forKey: AnyKey(key))
+        return try base.superDecoder(forKey: owner.read(key))
     }
 }
 

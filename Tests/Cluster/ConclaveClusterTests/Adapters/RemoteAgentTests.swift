@@ -266,8 +266,7 @@ private struct Twins: RemoteAgentState {
             #expect(error?.text.contains("arguments.dryRun") == true)
             #expect(try await far.call(Put(item: 2)) == [1, 2])
             // The sender may also be an older build, and the argument a removed one.
-            #expect(error?.text.hasSuffix("Deploy builds that agree on its arguments") == true)
-            #expect(log.levels(of: #""clear""#) == [.warning, .debug])
+            #expect(error?.text.hasSuffix("Keep an old field until no sender sets it") == true)
             #expect(log.levels(of: "dryRun") == [.warning, .debug])
             _ = try await other.call(ClearOrTry(dryRun: nil))
             #expect(try await far.call(Put(item: 3)) == [3])

@@ -18,6 +18,7 @@ private struct Forgetful: DurableBehavior {
 
     static let kind = "forgetful"
     enum Message: Codable { case count(Reply<Int>) }
+    static let unstoredProperties: Set<String> = ["witness"]
     enum CodingKeys: CodingKey { case total }
     var total = 0
     let witness = Witness()

@@ -142,7 +142,8 @@ import Testing
     }
 
     /// Logs when a copy that has traveled is destroyed.
-    private final class Trace: Codable, Sendable {
+    private final class Trace: Codable, Sendable, HasUnstoredProperties {
+        static let unstoredProperties: Set<String> = ["hasTraveled"]
         static let log = RemoteLog()
         let number: Int
         let hasTraveled: Bool

@@ -182,7 +182,7 @@ import Testing
     // MARK: Bad input
 
     private enum Newer: Codable, Sendable {
-        case note(Int, urgent: Bool)
+        case note(Int, urgent: Bool?)
         case echo(Int, Reply<String>)
         case ping(Reply<Done>, also: Reply<Int>?)
         case shred(Reply<Int>)
@@ -197,15 +197,16 @@ import Testing
             await #expect(throws: RemoteError.self) { try await desk.ask { .echo(1, $0) } }
             world.node(1).resolve(address, of: String.self).send("text")
             world.node(2).resolve(address, of: String.self).send("text")
-            desk.send(.note(4, urgent: true))
+            desk.send(.note(3, urgent: true))
+            desk.send(.note(4, urgent: nil))
             await world.pass()
             #expect(world.log.lines == ["4"])
-            #expect(world.deadLetters.count == 4)
+            #expect(world.deadLetters.count == 5)
             #expect(world.losses(at: 1) == [])
         }
     }
 
-    @Test("a reply in a field that the receiver does not know fails as unanswered", .proves("remote-14"))
+    @Test("a reply in a field that the receiver does not know fails with the refusal", .proves("remote-14"))
     func unknownField() throws {
         try RemoteWorld.run { world in
             let desk = world.node(1).resolve(world.node(1).export(try world.desk()), of: Newer.self)
@@ -214,7 +215,7 @@ import Testing
                     .ping(Reply<Done>.relayed(in: ActorHandle(desk)) { _ in }.reply, also: skipped)
                 }
             }
-            #expect(failure == "\(AskError.unanswered)")
+            #expect(failure.contains("does not know: ping.also"))
         }
     }
 

@@ -12,7 +12,7 @@ import Testing
         let received = Mutex<[Int]>([])
     }
 
-    private struct Parcel: Codable, Sendable {
+    private struct Parcel: Codable, Sendable, HasUnstoredProperties {
         struct Content: Codable {
             var number: Int
             var filling: [UInt8] = []
@@ -20,6 +20,7 @@ import Testing
             var reply: Reply<Int>?
         }
 
+        static let unstoredProperties: Set<String> = ["tally"]
         let content: Content
         var tally: Tally?
 
@@ -31,7 +32,8 @@ import Testing
         init(from decoder: any Decoder) throws { content = try Content(from: decoder) }
 
         func encode(to encoder: any Encoder) throws {
-            tally?.encodings.add(1, ordering: .relaxed)
+            // The check for lost properties also encodes the first values of a type.
+            if wireContext(of: encoder) != nil { tally?.encodings.add(1, ordering: .relaxed) }
             try content.encode(to: encoder)
         }
     }

@@ -1,0 +1,24 @@
+/// A `Codable` type that leaves some of its stored properties out of its encoding on purpose.
+///
+/// ```swift
+/// struct Photo: Codable, HasUnstoredProperties {
+///     static let unstoredProperties: Set<String> = ["thumbnail"]
+///     enum CodingKeys: CodingKey { case pixels }
+///     var pixels: [UInt8] = []
+///     var thumbnail: [UInt8]?
+/// }
+/// ```
+///
+/// Conclave refuses to store a value, or to send it to another server, if that would lose the value of any other
+/// property. Each `DurableBehavior` and `CodableStateMachine` already conforms, with an empty list.
+public protocol HasUnstoredProperties: SendableMetatype {
+    /// The properties that may be lost, such as a cache. A decoded value has what `init(from:)` gives them.
+    ///
+    /// A state or a message may also list the properties of the types that it contains, as in `Photo.thumbnail`.
+    static var unstoredProperties: Set<String> { get }
+}
+
+/// Empty if the type has no list.
+package func listedAsUnstored(by type: Any.Type) -> Set<String> {
+    (type as? any HasUnstoredProperties.Type)?.unstoredProperties ?? []
+}
