@@ -12,9 +12,10 @@ private enum Transfer: Codable {
     case refund(Int, Reply<Int>)
 }
 
-private protocol Till: DurableBehavior where Message == Transfer { var total: Int { get set } }
+private struct Till: DurableBehavior {
+    static let kind = "till"
+    var total = 0
 
-extension Till {
     mutating func receive(_ message: consuming Transfer, _ turn: inout Turn<Self>) {
         switch message {
         case .pay(let amount, let reply), .refund(let amount, let reply):
@@ -22,17 +23,6 @@ extension Till {
             reply(total)
         }
     }
-}
-
-private struct LenientTill: Till {
-    static let kind = "lenient"
-    var total = 0
-}
-
-private struct StrictTill: Till {
-    static let kind = "strict"
-    static let comparesRetriedArguments = true
-    var total = 0
 }
 
 /// Its reply comes after the reference, and is buried in a long list.
@@ -148,37 +138,28 @@ private struct Lobby: DurableBehavior {
         #expect(try world.ask("a", .append(1), id: "1", timeout: .seconds(Int.max)) == [1])
     }
 
-    @Test("a request id refuses another case, and other arguments if the kind asks", .proves("durable-6"))
+    @Test("a request id refuses another case and other arguments", .proves("durable-6"))
     func otherMessage() throws {
         let world = try DurableWorld()
-        for server in world.running {
-            _ = try (world.cluster(server).host(LenientTill.self), world.cluster(server).host(StrictTill.self))
-        }
+        for server in world.running { try world.cluster(server).host(Till.self) }
         try world.settle()
-        func ask<Kind: Till>(
-            _ kind: Kind.Type,
-            _ server: NodeID,
-            id: String = "x",
-            _ amount: Int,
-            refunds: Bool = false
-        )
-            throws -> Int
-        {
-            let tills = try world.cluster(server).host(kind)
+        func ask(_ server: NodeID, id: String = "x", _ amount: Int, refunds: Bool = false) throws -> Int {
+            let tills = try world.cluster(server).host(Till.self)
             return try world.simulation.run {
                 try await tills.ask("a", requestID: id) { refunds ? .refund(amount, $0) : .pay(amount, $0) }
             }
         }
         for server in world.running {
-            #expect(try [ask(LenientTill.self, server, 5), ask(LenientTill.self, server, 6)] == [5, 5])
-            #expect(clusterFailure { try ask(LenientTill.self, server, 5, refunds: true) } == .invalid)
-            #expect(try ask(StrictTill.self, server, 5) == 5)
-            #expect(clusterFailure { try ask(StrictTill.self, server, 6) } == .invalid)
+            #expect(try ask(server, 5) == 5)
+            #expect(clusterFailure { try ask(server, 5, refunds: true) } == .invalid)
+            let error = #expect(throws: ClusterError.self) { try ask(server, 6) }
+            #expect(error?.reason == .invalid)
+            #expect(error?.description.contains("other arguments. That message has taken effect") == true)
         }
-        // Also when only the id is kept.
-        for id in 0..<64 { _ = try ask(StrictTill.self, Self.first, id: "\(id)", 0) }
-        #expect(clusterFailure { try ask(StrictTill.self, Self.first, 6) } == .invalid)
-        #expect(clusterFailure { try ask(StrictTill.self, Self.first, 5) } == .alreadyDone)
+        // An id that has lost its answer keeps its digest.
+        for id in 0..<64 { _ = try ask(Self.first, id: "\(id)", 0) }
+        #expect(clusterFailure { try ask(Self.first, 6) } == .invalid)
+        #expect(clusterFailure { try ask(Self.first, 5) } == .alreadyDone)
     }
 
     @Test("each reply of a message with a reference fails with invalid")

@@ -8,7 +8,6 @@ import Testing
 
 private struct Account: DurableBehavior {
     static let kind = "account"
-    static let comparesRetriedArguments = true
     enum Message: Codable {
         case credit(Int)
         case pay(Int, to: String, Reply<Bool>)

@@ -70,12 +70,11 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         let encoded = try offered ?? EncodedMessage(message, registry.options)
         let (expiresAt, remaining) = expiry(of: encoded.replies)
         let request = try id.map { id in
-            let arguments = Actor.comparesRetriedArguments ? argumentDigest(of: message) : 0
             let timeout = Nanoseconds(id.timeout)
             let waited = timeout - min(remaining, timeout)
             return try Call.Request(
                 id: ClusterName(id.text, as: "a request id"),
-                digest: MessageDigest(caseName: caseDigest(of: encoded.bytes), arguments: arguments),
+                digest: MessageDigest(caseName: caseDigest(of: encoded.bytes), arguments: argumentDigest(of: message)),
                 askedAt: local.now.signed - min(waited, Call.longestTime).signed
             )
         }

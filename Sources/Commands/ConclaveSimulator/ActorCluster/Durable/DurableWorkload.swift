@@ -17,7 +17,7 @@ import Synchronization
 /// - `exactly once`: No payment, timer or credit is in a history twice.
 /// - `late calls`: A payment never takes effect after a call that began more than 1 s after its timeout.
 /// - `request ids`: A retry has no second effect, also on a key that forgets its ids. A retry is not refused. A call
-///   that reuses an id with another case, or with other arguments for an account, never succeeds.
+///   that reuses an id with another case, or with other arguments, never succeeds.
 /// - `sum`: Each balance follows from its history, and is not negative.
 /// - `turns`: A turn whose handler throws, or that is refused with `limit`, changes nothing.
 /// - `order`: The sends of one process to one key keep their order. A send that is committed before a timer is due is

@@ -8,8 +8,7 @@ struct Service: DurableBehavior {
 
     enum Message: Codable, Sendable {
         /// Sends a payment to a session. It stores no state, so the key forgets its request ids when they expire.
-        /// `attempt` differs in each retry, as a time stamp would.
-        case pay(Int, session: String, attempt: Duration, Reply<Done>)
+        case pay(Int, session: String, Reply<Done>)
         /// A run of `HandlerLog` is committed.
         case record(Int)
         case list(forgetting: [Int], Reply<[Int]>)
@@ -30,7 +29,7 @@ struct Service: DurableBehavior {
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
         switch consume message {
-        case .pay(let id, let session, _, let reply):
+        case .pay(let id, let session, let reply):
             try turn.send(.stored(.payment(id)), to: Session.self, key: session)
             reply()
         case .record(let run): runs.append(run)

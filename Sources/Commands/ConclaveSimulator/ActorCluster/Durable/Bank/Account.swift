@@ -3,7 +3,6 @@ import ConclaveCluster
 /// A durable account that lists its turns, so that each reply shows a part of its history.
 struct Account: DurableBehavior {
     static let kind = "account"
-    static let comparesRetriedArguments = true
     static let openingBalance = 100
     static let tickInterval = Duration.seconds(3)
 

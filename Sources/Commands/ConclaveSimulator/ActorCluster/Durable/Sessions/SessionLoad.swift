@@ -82,10 +82,9 @@ final class SessionLoad: Sendable {
     private func pay(_ key: String, on program: DurableProgram) {
         let id = nextID()
         callers.callAndRetry(on: program) { [self] program, timeout in
-            let attempt = runState.simulation.time
             do {
                 _ = try await program.services.ask("till-\(id)", requestID: "\(id)", timeout: timeout) {
-                    .pay(id, session: key, attempt: attempt, $0)
+                    .pay(id, session: key, $0)
                 }
             } catch let error as ClusterError where error.reason == .invalid {
                 return runState.fail("request ids", "a retry of payment \(id) for \(key) was refused: \(error)")
