@@ -39,6 +39,13 @@ extension KeyedMessage {
         Self(request: .deliverOnce(key, message, RequestID(text: requestID, timeout: timeout)))
     }
 
+    /// Makes the result of `reserve` the ticket of a message for a key, as `ActorRef.checkOffers` does.
+    package mutating func reserve(_ reserve: (Key, ChildMessage) throws -> any AnyObject & Sendable) rethrows {
+        guard case .deliver(let key, let child, nil, let wait) = request else { return }
+        let ticket = CapacityTicket(.offer(reservation: try reserve(key, child)))
+        self = Self(request: .deliver(key, child, ticket, wait))
+    }
+
     /// Passes on what a caller has sent, for the durable actors that take the same messages.
     ///
     /// A caller of `sendWhenRoom` waits until the ticket is settled: see `ActorHandle.issueCapacityTickets`. The

@@ -9,7 +9,7 @@ final class CapacityWaiter: @unchecked Sendable {
     var continuation: UnsafeContinuation<Void, any Error>?
     /// The sender gave up, perhaps before it began to wait.
     var isWithdrawn = false
-    /// The sender is an actor that asks. It continues, and may send a signal or end while its request waits.
+    /// The sender is an actor that asks, or has used `send`. It continues, and may send a signal or end meanwhile.
     var isSenderRunning = false
     /// It has waited for an earlier actor of the same key: see `BoundedQueue.takeBacklog`.
     var isInherited = false

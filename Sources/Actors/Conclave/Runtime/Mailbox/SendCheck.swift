@@ -25,7 +25,7 @@ extension ActorRef {
     package func takeNote() -> SendNote? { cell.lane?.note.take() }
 
     /// Moves the message to a new node, unless `node` has an envelope.
-    private static func attach(_ note: SendNote, to node: NodePointer, isMarked: Bool) -> NodePointer {
+    static func attach(_ note: SendNote, to node: NodePointer, isMarked: Bool) -> NodePointer {
         if node.pointee.hasEnvelope {
             node.envelope.pointee.note = note
             return node
