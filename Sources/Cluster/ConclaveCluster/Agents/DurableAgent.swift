@@ -28,6 +28,7 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
         self.cluster = cluster
         // `host` and `reference` start an actor at each call, and a program may make an agent for each request.
         if let known = cluster.kinds.withLock({ $0[kind] }), known.type == State.self, known.isHosted || !hosts,
+            !known.front.isEnding,
             let front = known.front.reference(of: KeyedMessage<String, DurableAgentCall<State>>.self)
         {
             agents = front
@@ -59,8 +60,8 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
     /// A retry gets the first result. The id has 1 to 255 bytes, and is kept like that of any durable actor's request.
     /// A function that has thrown or was refused keeps no id, so its retry runs.
     ///
-    /// - Throws: also `ClusterError`, with `invalid` if the id belongs to another function, or with `alreadyDone` if
-    ///   the first result is no longer kept.
+    /// - Throws: also `ClusterError`, with `invalid` if the id was used for another function or other arguments, or
+    ///   with `alreadyDone` if the first result is no longer kept.
     public func call<Function: AgentFunction<State>>(
         _ function: Function,
         requestID: String,
@@ -77,20 +78,15 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
     ///
     /// This server logs a failure. A crash can lose the function: use a call or ``Turn/cast(_:to:)`` if it must run.
     ///
-    /// The function is discarded and logged if this server stops, or beyond the limits of `offer` in
+    /// The function is discarded and logged if this server stops, or beyond the limits of `send` in
     /// <doc:DurableRules>. For backpressure, use a call, or `sendWhenRoom` of the ``DurableRef``.
     public func cast(_ function: some AgentFunction<State>) {
+        // An offer comes first, because it also waits for an owner that has lost its key: see `RouteID`.
         guard agents.offer(.to(key, DurableAgentCall(function))) != nil else { return }
-        let error = refusal(of: DurableAgentCall(function))
+        guard ActorHandle(agents).isEnding else { return agents.send(DurableAgentCall(function), to: key) }
+        let error = ClusterError(.limit, "it is discarded, because this server or the kind's reference has stopped")
         cluster.local.recordDeadLetter(for: actor.description, of: DurableAgentCall<State>.self, error)
         cluster.registry.failedCasts.log(key: key, of: actor.kind, error)
-    }
-
-    /// Why `offer` has returned the message.
-    private func refusal(of message: DurableAgentCall<State>) -> ClusterError {
-        do { _ = try EncodedMessage(message, cluster.registry.options) } catch { return error }
-        let text = "it is discarded, because too many messages wait or this server stops. For backpressure, use call"
-        return ClusterError(.limit, text)
     }
 
     /// The committed state, read on this server without a turn. It includes each call that has returned.

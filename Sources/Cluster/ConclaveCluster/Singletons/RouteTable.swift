@@ -9,6 +9,8 @@ final class RouteTable: Sendable {
 
     var sorted: [(key: ClusterName, value: any AnyRoute)] { routes.withLock { $0 }.sorted { $0.key < $1.key } }
 
+    var isFull: Bool { routes.withLock { $0.count >= ClusterState.singletonLimit } }
+
     /// Returns the route of the call that came first, or nil at the limit.
     func add(_ route: any AnyRoute, as name: ClusterName) -> (any AnyRoute)? {
         routes.withLock { routes in

@@ -10,6 +10,12 @@ extension ActorHandle {
         for await _ in received {}
     }
 
+    /// Lets an actor with a bounded mailbox receive nothing until these have ended, so that it overtakes none of them.
+    func pause(untilEndOf predecessors: [ActorHandle]) {
+        setPaused(!predecessors.isEmpty)
+        predecessors.first?.watch { _ in self.pause(untilEndOf: Array(predecessors.dropFirst())) }
+    }
+
     /// Ends a local actor without its waiting mail. In a shutdown, the running handler gets a quarter of the time left.
     func hurry(in system: ActorSystem) {
         let now = system.clock.steadyNow

@@ -157,6 +157,7 @@ private struct Twins: DurableAgentState {
         for id in servers.servers { servers.cutPower(id) }
         for id in servers.servers { try servers.restart(id) }
         #expect(try earn(5, id: "first", through: 3) == 15)
+        #expect(clusterFailure { try earn(6, id: "first", through: 3) } == .invalid)
         #expect(try servers.state(of: Purse.self, key: "ann")?.coins == 16)
     }
 
@@ -200,13 +201,32 @@ private struct Twins: DurableAgentState {
         }
     }
 
+    @Test("a burst of casts arrives", .proves("durable-34"))
+    func burstOfCasts() throws {
+        let pair = try ServerPair()
+        let purse = try pair.home.agent(Purse.self, key: "ann")
+        for _ in 0..<10_003 { purse.cast(Earn(coins: 1)) }
+        #expect(try pair.simulation.run { try await purse.call(Earn(coins: 0), timeout: .seconds(60)) } == 10_013)
+    }
+
     @Test("a cast that finds no room is logged, with one warning", .proves("function-2"))
     func castWithoutRoom() throws {
-        let pair = try ServerPair()
+        let pair = try ServerPair {
+            $0.durable.routerLimit = 20
+            $0.durable.keyLimitBytes = 10_000
+        }
         let log = AgentLog(pair.away.system)
         let purse = try pair.away.reference(toAgent: Purse.self, key: "ann")
-        for _ in 0..<10_003 { purse.cast(Earn(coins: 1)) }
-        #expect(log.levels(of: "For backpressure, use call") == [.warning, .debug, .debug])
+        for _ in 0..<200 { purse.cast(Earn(coins: 1)) }
+        #expect(log.levels(of: #""ann" failed: too many messages wait"#).prefix(3) == [.warning, .debug, .debug])
+    }
+
+    @Test("an agent works although the program has stopped the reference of its kind")
+    func stoppedReference() throws {
+        let pair = try ServerPair()
+        try pair.home.host(Purse.self).stop()
+        let purse = try pair.home.agent(Purse.self, key: "ann")
+        #expect(try pair.simulation.run { try await purse.call(Earn(coins: 1)) } == 11)
     }
 
     @Test("a cast after its server has stopped is logged", .proves("function-2"))

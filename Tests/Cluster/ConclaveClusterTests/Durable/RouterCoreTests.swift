@@ -346,13 +346,30 @@ private struct RouterWorld {
         #expect(world.applied.count == 2)
     }
 
-    @Test("large messages for one key are refused at its limit of bytes")
+    @Test("large messages for one key are refused at the server's limit of bytes")
     func keyBytes() throws {
         var world = try RouterWorld()
         let message = [UInt8](repeating: 0, count: 1 << 20)
-        let accepted = try (0..<200).count { _ in try world.call("a", message: message) }
-        world.endBatch()
-        #expect(accepted - world.inFlightCount == 128)
+        #expect(try (0..<400).count { _ in try world.call("a", message: message) } == 384)
+    }
+
+    @Test("sends count from their call, and a full server leaves each share its part", .proves("durable-34"))
+    func reservedSends() throws {
+        var world = try RouterWorld()
+        let actors = try (0..<200).map { try ActorKey(kind: "k", key: "\($0)") }
+        let counts = actors.map { actor in
+            (0..<400).count { _ in world.budget.reserveSend(bytes: 1 << 20, for: actor, in: 0) }
+        }
+        #expect(counts.prefix(2) == [384, 3])
+        #expect(counts.reduce(0, +) == 512)
+        #expect(!world.budget.isFull(0))
+        let others = (0..<10).count { _ in world.budget.reserveSend(bytes: 1 << 20, for: nil, in: 1) }
+        #expect(others == 3)
+        world.budget.releaseSend(bytes: others << 20, for: nil, in: 1)
+        for (actor, count) in zip(actors, counts) where count > 0 {
+            world.budget.releaseSend(bytes: count << 20, for: actor, in: 0)
+        }
+        #expect(world.budget.isEmpty)
     }
 
     @Test("the reserve holds 40 hung keys, and a full server pauses only their kind")

@@ -33,7 +33,7 @@ import Testing
         .remote: "LRHH LRRR LLRR LRRR LRLH",
         .singleton: "HHHH HHRR HHHH HHHH HHHH",
         .remoteSingleton: "HHHH HHRR LLRR HHHH LLLR",
-        .durable: "LRHR LRRR LRRR LRRR LLLR",
+        .durable: "HRHR HRRR LRRR HRRR LLLR",
     ]
 
     private static let count = 16
@@ -63,7 +63,9 @@ import Testing
         let world = try SendWorld(reference)
         let results = try world.simulation.run {
             async let results = Self.produce(way, situation, world)
-            await world.simulation.sleep(for: .milliseconds(100))
+            // A durable receiver stops during its first commit. Two commits would take all accepted offers.
+            let isEarly = reference == .durable && situation == .receiverStops
+            await world.simulation.sleep(for: .milliseconds(isEarly ? 20 : 100))
             if situation == .senderStops { await world.sender.system.shutdownAfterMail() }
             if situation == .receiverStops {
                 await world.receiver.system.shutdown()

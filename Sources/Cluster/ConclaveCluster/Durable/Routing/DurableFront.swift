@@ -2,10 +2,11 @@ import Conclave
 import ConclaveClusterState
 import ConclaveRemote
 
-/// The actor behind the reference that `host` returns. Encodes each message and passes it to the router.
+/// The actor behind the reference that `host` returns. Passes each message to the router.
 ///
-/// While the `CallBudget` is full, this actor is paused, and its own mailbox fills.
-struct DurableFront<Actor: DurableBehavior>: Behavior {
+/// It encodes only the messages whose callers wait. `send` and `offer` do that on the caller's thread, so that a burst
+/// passes here as fast as it is made. While the `CallBudget` is full, this actor is paused, and its own mailbox fills.
+struct DurableFront<Actor: DurableBehavior>: Behavior, Sendable {
     typealias Message = KeyedMessage<String, Actor.Message>
 
     let kind: ClusterName
@@ -14,33 +15,40 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
     let router: ActorRef<DurableRouter.Message>
     let admission: CallAdmission
     let directory: DurableDirectory
-    private(set) var share: CallBudget.Share?
+    let share: CallBudget.Share
+
+    /// Runs inside `send`, on the caller's thread. Throws if the message has become a dead letter.
+    func admit(_ message: inout Message) throws {
+        try message.reserve { key, message in
+            do { return try admission.acceptSend(message, for: key, of: kind, in: share) } catch {
+                refuse(message, for: key, error)
+                throw error
+            }
+        }
+    }
 
     func started(_ context: borrowing Context<Message>) { context.runAfterReadyActors() }
 
-    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        let share = share ?? admission.addShare()
-        self.share = share
+    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         // It outlives the message, so that the message's replies are destroyed where their error is known.
         // `Any` avoids a lookup of metadata in each call.
         var refused: (message: Any, error: any Error)?
         (consume message).open { key, message, requestID, ticket in
             do {
-                let offer = ticket?.acceptedOffer
-                var pending = try makePendingCall(message, offer?.message, for: key, requestID, share)
+                let reservation = ticket?.reservation
+                let send = reservation.flatMap { $0 as? AcceptedSend }
+                let offer = send == nil ? reservation.flatMap { $0 as? AcceptedOffer } : nil
+                var pending = try makePendingCall(message, send?.message ?? offer?.message, for: key, requestID)
                 if let offer {
                     pending.claim = .offer(reservation: offer.reservation)
-                } else if let ticket {
+                } else if let ticket, send == nil {
                     pending.claim = .sendWhenRoom(ticket)
                 }
-                admission.submit(pending, to: router, from: ActorHandle(context.myself))
+                admission.submit(pending, isReserved: send != nil, to: router, from: ActorHandle(context.myself))
+                // Otherwise other senders could take its capacity before `submit`.
+                withExtendedLifetime(send) {}
             } catch {
-                _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: ReplyRefuser(error))
-                registry.options.hooks?.observer?.callEnds(key: key, isAsk: false, failure: error)
-                local.recordDeadLetter(for: kind.text, of: Actor.Message.self, error)
-                if (message as? any AnyDurableAgentCall)?.isCast == true {
-                    registry.failedCasts.log(key: key, of: kind, error)
-                }
+                refuse(message, for: key, error)
                 ticket?.fail(error)
                 refused = (message, error)
             }
@@ -60,14 +68,20 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         AskError.undeliverable(error).failAsks { refused = nil }
     }
 
+    private func refuse(_ message: Actor.Message, for key: String, _ error: any Error) {
+        _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: ReplyRefuser(error))
+        registry.options.hooks?.observer?.callEnds(key: key, isAsk: false, failure: error)
+        local.recordDeadLetter(for: kind.text, of: Actor.Message.self, error)
+        if (message as? any AnyDurableAgentCall)?.isCast == true { registry.failedCasts.log(key: key, of: kind, error) }
+    }
+
     private func makePendingCall(
         _ message: Actor.Message,
-        _ offered: EncodedMessage?,
+        _ accepted: EncodedMessage?,
         for key: String,
-        _ id: RequestID?,
-        _ share: CallBudget.Share
+        _ id: RequestID?
     ) throws -> PendingCall {
-        let encoded = try offered ?? EncodedMessage(message, registry.options)
+        let encoded = try accepted ?? EncodedMessage(message, registry.options)
         let (expiresAt, remaining) = expiry(of: encoded.replies)
         let request = try id.map { id in
             let timeout = Nanoseconds(id.timeout)
@@ -99,10 +113,8 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
 }
 
 extension CapacityTicket {
-    /// The result of `CallAdmission.accept`.
-    fileprivate var acceptedOffer: AcceptedOffer? {
-        if case .offer(let reservation) = sender { reservation as? AcceptedOffer } else { nil }
-    }
+    /// The result of `CallAdmission.accept` or `acceptSend`.
+    fileprivate var reservation: AnyObject? { if case .offer(let reservation) = sender { reservation } else { nil } }
 }
 
 /// Fails the replies of a message that was refused. It encodes past references and the size limit to find them.

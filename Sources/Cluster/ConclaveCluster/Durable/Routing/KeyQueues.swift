@@ -8,13 +8,30 @@ import ConclaveClusterState
 /// A call is in flight once it may leave for the key's owner, and weighs its size plus 4 KiB. By default, a window is 2
 /// MiB or about 500 calls. The limit for all keys is 40 MiB or about 10,000 calls.
 struct KeyQueues {
+    /// The asks are apart, so that finding those that have timed out takes no time for a burst of sends.
     private struct Queue {
-        var waiting: ArraySlice<PendingCall> = []
-        var askCount = 0
+        var sends: ArraySlice<PendingCall> = []
+        var asks: ArraySlice<PendingCall> = []
+
+        var isEmpty: Bool { sends.isEmpty && asks.isEmpty }
 
         mutating func append(_ pending: PendingCall) {
-            waiting.append(pending)
-            if !pending.replies.isEmpty { askCount += 1 }
+            if pending.replies.isEmpty { sends.append(pending) } else { asks.append(pending) }
+        }
+
+        /// The numbers of one front's calls rise.
+        mutating func popOldest() -> PendingCall? {
+            let isAsk = (asks.first?.call.number ?? .max) < (sends.first?.call.number ?? .max)
+            return isAsk ? Self.popFirst(of: &asks) : Self.popFirst(of: &sends)
+        }
+
+        private static func popFirst(of calls: inout ArraySlice<PendingCall>) -> PendingCall? {
+            guard let pending = calls.first else { return nil }
+            // A slice keeps the elements before its start until it grows.
+            calls[calls.startIndex].claim = .unconfirmed
+            calls.removeFirst()
+            if calls.startIndex > calls.count { calls = Array(calls)[...] }
+            return pending
         }
     }
 
@@ -45,9 +62,9 @@ struct KeyQueues {
         dispatchedWeight < weightLimit ? windowWeight : min(windowWeight, 1 + weightLimit / (busyCount + 1))
     }
 
-    /// The waiting calls of each key that has an ask among them.
-    var queuesWithAsks: [ArraySlice<PendingCall>] {
-        queues.lazy.filter { $0.value.askCount > 0 }.sorted { $0.key < $1.key }.map(\.value.waiting)
+    /// The waiting asks of each key that has any.
+    var waitingAsks: [ArraySlice<PendingCall>] {
+        queues.lazy.filter { !$0.value.asks.isEmpty }.sorted { $0.key < $1.key }.map(\.value.asks)
     }
 
     /// Whether a new call may leave now.
@@ -87,33 +104,29 @@ struct KeyQueues {
             guard var queue = queues.removeValue(forKey: slot) else { continue }
             // `window` adds one for this key.
             busyCount -= 1
-            while weights[slot] < window, let pending = queue.waiting.first {
-                // A slice keeps the elements before its start until it grows.
-                queue.waiting[queue.waiting.startIndex].claim = .unconfirmed
-                queue.waiting.removeFirst()
+            while weights[slot] < window, let pending = queue.popOldest() {
                 weights[slot] += pending.call.weight
-                if !pending.replies.isEmpty { queue.askCount -= 1 }
                 dispatchedWeight += pending.call.weight
                 pendingCalls.append(pending)
             }
-            if queue.waiting.startIndex > queue.waiting.count { queue.waiting = Array(queue.waiting)[...] }
-            if !queue.waiting.isEmpty { queues[slot] = queue }
+            if !queue.isEmpty { queues[slot] = queue }
             busyCount += 1
         }
         waitingCount -= pendingCalls.count
         return pendingCalls
     }
 
-    /// Removes and returns waiting calls, oldest first. With `onlyAsks`, it skips the queues without any.
+    /// Removes and returns waiting calls, oldest first.
     mutating func removeWaiting(onlyAsks: Bool, where isRemoved: (PendingCall) -> Bool) -> [PendingCall] {
         var removed: [PendingCall] = []
-        for (slot, queue) in queues where queue.askCount > 0 || !onlyAsks {
-            guard queue.waiting.contains(where: isRemoved) else { continue }
-            var kept = Queue()
-            for pending in queue.waiting {
-                if isRemoved(pending) { removed.append(pending) } else { kept.append(pending) }
-            }
-            queues[slot] = kept.waiting.isEmpty ? nil : kept
+        for (slot, queue) in queues {
+            let found = queue.asks.filter(isRemoved) + (onlyAsks ? [] : queue.sends.filter(isRemoved))
+            guard !found.isEmpty else { continue }
+            removed += found
+            var kept = queue
+            kept.asks = queue.asks.filter { !isRemoved($0) }[...]
+            if !onlyAsks { kept.sends = queue.sends.filter { !isRemoved($0) }[...] }
+            queues[slot] = kept.isEmpty ? nil : kept
             if isIdle(slot) { busyCount -= 1 }
         }
         waitingCount -= removed.count

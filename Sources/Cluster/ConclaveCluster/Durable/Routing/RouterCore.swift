@@ -97,7 +97,7 @@ struct RouterCore {
 
     /// Includes each ask that is not in flight.
     var callsToExpire: FlattenSequence<[ArraySlice<PendingCall>]> {
-        (keys.queuesWithAsks + [pendingCalls.values.filter { !$0.isInFlight }[...]]).joined()
+        (keys.waitingAsks + [pendingCalls.values.filter { !$0.isInFlight }[...]]).joined()
     }
 
     /// The route's waiting calls, if they can leave now.
