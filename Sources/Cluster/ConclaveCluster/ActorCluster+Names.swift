@@ -14,7 +14,8 @@ extension ActorCluster {
     ///
     /// Returns when a majority has the name on disk. The actor keeps it across its restarts, until it is
     /// unregistered. The name is freed shortly after the actor ends. If this server's lease ends, the actor is killed
-    /// and loses the name. If its supervisor then restarts it, it has no name until it is registered again.
+    /// and loses the name, and all its references end. If its supervisor would restart it, a new actor takes its place,
+    /// which has no name until it is registered.
     /// Registering an actor that has the name changes nothing, so an actor can register itself at each start.
     /// If a `mapping` has the name, the actor can register another one with the same message type. Once that call has
     /// returned, `find` returns the new mapping. If it throws, the earlier mapping keeps the name.

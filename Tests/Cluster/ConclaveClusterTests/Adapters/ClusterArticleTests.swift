@@ -195,6 +195,7 @@ distributed actor Greeter {
         try simulation.advance(by: .seconds(4))
         let second = try simulation.run { try await other.find("till", of: Reply<UInt64>.self).ask { $0 } }
         #expect(second > first)
+        #expect(try simulation.run { try? await till.ask { $0 } } == nil)
     }
 
     @Test("a singleton answers on the majority's side of a simulated split")

@@ -45,6 +45,16 @@ package struct ActorHandle: Hashable, Sendable {
     /// Whether a stop restarts it.
     package var isPermanent: Bool { cell.resolved.restart == .permanent }
 
+    /// Kills a local actor, and ends its reference. If its parent would restart it, a new actor takes its place.
+    package func killAndReplace() {
+        let cell = cell.resolved
+        cell.header.post(.call { cell.prepareReplacement() })
+        cell.kill()
+    }
+
+    /// Stops a local actor as its parent would, so that even a permanent one does not restart.
+    package func stopForGood() { cell.resolved.orderEnd(isFinal: true) }
+
     /// Like `ActorRef.stop` with the option `OnStop.cancelHandler`.
     package func stopAtOnce() { cell.header.post(.stop) }
 
