@@ -403,7 +403,7 @@ private struct Member: DurableBehavior {
             let addresses = try cluster.host(Address.self)
             let byAddress = try cluster.index(Member.self, by: "addresses")
             let isHers = try await addresses.ask("ann@example.com") { .claim(member: "ann", $0) }
-            let members = try await byAddress.find("ann@example.com", awaitingSends: true)
+            let members = try await byAddress.find("ann@example.com")
             #expect(isHers && members.entries.map(\.key) == ["ann"])
             #expect(try await addresses.ask("ann@example.com") { .claim(member: "bob", $0) } == false)
         }
@@ -525,7 +525,7 @@ private struct Member: DurableBehavior {
             #expect(try await addresses.ask("\(stage)") { .claim(member: "ann", $0) })
             for address in all {
                 #expect(try await addresses.ask(address) { .claim(member: "bob", $0) } == false)
-                #expect(try await byAddress.find(address, awaitingSends: true).entries.map(\.key) == ["ann"])
+                #expect(try await byAddress.find(address).entries.map(\.key) == ["ann"])
             }
         }
     }

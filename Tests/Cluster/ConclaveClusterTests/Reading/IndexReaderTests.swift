@@ -54,7 +54,7 @@ private nonisolated func runRefunds(on cluster: ActorCluster) throws {
     let bookings = try cluster.host(Booking.self)
     let byShow = try cluster.index(Booking.self, by: "show", "total")
     try cluster.run(refunds, options: JobOptions(timeout: .seconds(3600))) { show, _ in
-        for try await booking in byShow.matches(show, awaitingSends: true) where !booking.state.isRefunded {
+        for try await booking in byShow.matches(show) where !booking.state.isRefunded {
             _ = try await bookings.ask(booking.key) { .refund($0) }
         }
         return Done()

@@ -111,7 +111,9 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
         let index = try cluster.index(Journal.self, by: "entries")
         try world.ask("a", .send([.append(1)], to: "slow"))
         try world.simulation.run { () async throws in
-            #expect(try await index.count(1) == 0)
+            #expect(try await index.count(1, awaitingSends: false) == 0)
+            let late = await refusal { try await index.count(1, timeout: .milliseconds(100)) }
+            #expect(late?.reason == .timeout && late?.description.contains(#""slow""#) == true)
             let early = await refusal {
                 try await cluster.state(of: Journal.self, key: "slow", timeout: .milliseconds(200))
             }
@@ -120,7 +122,7 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
         }
         try world.ask("a", .send([.append(2)], to: "slow"), .send([.failUnlessItHas(9)], to: "failing"))
         try world.simulation.run { () async throws in
-            #expect(try await index.find(2, awaitingSends: true, timeout: .seconds(3)).keys == ["slow"])
+            #expect(try await index.find(2, timeout: .seconds(3)).keys == ["slow"])
             #expect(
                 try await cluster.state(of: Journal.self, key: "failing", timeout: .milliseconds(200)).entries == []
             )

@@ -53,7 +53,8 @@ struct ReadCall {
     /// Waits until these actors have received their sends, up to the one with the id `last`.
     mutating func awaitSends(to actors: [ActorKey], through last: UInt64) async throws {
         for actor in actors {
-            _ = try await look(unless: "\(actor) has not handled its earlier sends in time") { table, _ in
+            let advice = "Check that a server hosts its kind, and that its turn does not hang"
+            _ = try await look(unless: "\(actor) has not handled its earlier sends in time. \(advice)") { table, _ in
                 (table.awaitedSends(of: actor)?.lowerBound ?? .max) > last ? true : nil
             }
         }
@@ -67,7 +68,8 @@ struct ReadCall {
 
     private mutating func receivers(of kind: ClusterName) async throws -> ([ActorKey], last: UInt64) {
         let (shards, last) = try await look { table, _ in
-            let all = (0..<ShardID.count).lazy.map { ShardID(kind: kind, index: $0) }
+            // Each query passes here, and usually no mail waits.
+            let all = (0..<(table.mailCount > 0 ? ShardID.count : 0)).lazy.map { ShardID(kind: kind, index: $0) }
             let shards = all.filter { table.shards[$0]?.mailCount ?? 0 > 0 }
             return (Array(shards).map { ($0, table.shards[$0]?.inboxes ?? [:]) }, table.counter)
         }

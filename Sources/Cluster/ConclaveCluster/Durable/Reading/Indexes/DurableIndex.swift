@@ -11,18 +11,19 @@ import ConclaveClusterState
 /// ```swift
 /// let byAddress = try cluster.index(Member.self, by: "addresses")
 /// let isHers = try await addresses.ask("ann@example.com") { .claim(member: "ann", $0) }
-/// let members = try await byAddress.find("ann@example.com", awaitingSends: true)
+/// let members = try await byAddress.find("ann@example.com")
 /// ```
 ///
 /// An answer shows the committed states of one moment within its call. So it includes each turn and repair that was
-/// acknowledged before. Only keys with stored state are found.
+/// acknowledged before. Like `state(of:key:)`, a query first waits until the sends that are committed to its kind are
+/// handled. Only keys with stored state are found.
 ///
 /// | error | when |
 /// |---|---|
 /// | `ClusterError` with `invalid` | a value does not fit its field, or a position is not of this query |
 /// | `limit` | the query, its sum or the index exceeds a limit |
 /// | `incompatible` | this build cannot use a state that may belong to the answer, or decodes it to other values |
-/// | `timeout` | the index is still being built, or an awaited send is not handled |
+/// | `timeout` | the index is still being built, or a key, which the error names, has not handled an awaited send |
 /// | `noMajority`, `stopped` | this server reaches no majority; it has stopped |
 /// | `CancellationError` | the task is cancelled |
 public struct DurableIndex<Actor: DurableBehavior>: Sendable {
@@ -77,7 +78,8 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
     ///     the bounds.
     ///   - skippingUnreadable: whether a state that this build cannot use goes to ``Page/unreadable``, and does not
     ///     fail the call. A page may then have no entries although it has an ``Page/end``.
-    ///   - awaitingSends: whether to wait first for the sends that turns have committed to this kind.
+    ///   - awaitingSends: whether to wait first for the sends that turns have committed to this kind. With
+    ///     false, a key that hangs does not delay the query, but the answer may lack the credit of a confirmed payment.
     ///   - timeout: of the whole call.
     /// - Returns: the page.
     /// - Throws: see ``DurableIndex``.
@@ -92,7 +94,7 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
         limit: Int = 100,
         after: String? = nil,
         skippingUnreadable: Bool = false,
-        awaitingSends: Bool = false,
+        awaitingSends: Bool = true,
         timeout: Duration = .seconds(10)
     ) async throws -> Page {
         var query = query(values, [from, above, through, below], prefix, awaitingSends, timeout)
@@ -103,7 +105,7 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
     /// The entries of all pages of the same `find`. The iterating task reads one page at a time, and decodes.
     ///
     /// ```swift
-    /// for try await booking in byShow.matches(show, awaitingSends: true) where !booking.state.isRefunded {
+    /// for try await booking in byShow.matches(show) where !booking.state.isRefunded {
     ///     _ = try await bookings.ask(booking.key) { .refund($0) }
     /// }
     /// ```
@@ -120,7 +122,7 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
         below: (any Encodable & Sendable)? = nil,
         prefix: String? = nil,
         descending: Bool = false,
-        awaitingSends: Bool = false,
+        awaitingSends: Bool = true,
         timeout: Duration = .seconds(10)
     ) -> some AsyncSequence<DurableDirectory.Entry<Actor>, any Error> & Sendable {
         let query = query(values, [from, above, through, below], prefix, awaitingSends, timeout)
@@ -141,7 +143,7 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
         through: (any Encodable & Sendable)? = nil,
         below: (any Encodable & Sendable)? = nil,
         prefix: String? = nil,
-        awaitingSends: Bool = false,
+        awaitingSends: Bool = true,
         timeout: Duration = .seconds(10)
     ) async throws -> Int {
         try await count(of: query(values, [from, above, through, below], prefix, awaitingSends, timeout))
@@ -170,7 +172,7 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
         through: (any Encodable & Sendable)? = nil,
         below: (any Encodable & Sendable)? = nil,
         prefix: String? = nil,
-        awaitingSends: Bool = false,
+        awaitingSends: Bool = true,
         timeout: Duration = .seconds(10)
     ) async throws -> Decimal {
         try await query(values, [from, above, through, below], prefix, awaitingSends, timeout).sum(of: field)
