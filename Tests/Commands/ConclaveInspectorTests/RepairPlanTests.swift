@@ -55,7 +55,7 @@ struct RepairPlanTests {
         #expect(plan.lines == [#""a": change field total 7 -> 8"#, "plan \(plan.id): change 1 field"])
         #expect(try post("plan=\(plan.id)", total: 9) == nil)
         #expect(try !dry.done && world.add(0) == 7 && !world.hasLogged("the repair"))
-        #expect(try post("plan=\(plan.id)")?.plan == plan && world.add(0) == 8 && world.hasLogged(plan.lines[0]))
+        #expect(try post("plan=\(plan.id)")?.plan == plan && world.add(0) == 8 && world.hasLogged(plan.id))
     }
 
     @Test("an import undoes no turn and no deletion since its export, unless it is forced", .proves("durable-30"))

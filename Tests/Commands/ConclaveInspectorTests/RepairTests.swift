@@ -35,7 +35,8 @@ struct RepairTests {
         }
         #expect(try send(#"{"add":{"_0":5,"_1":null}}"#, "y").answers.map(\.json) == ["10"])
         #expect(try send(#"{"stamp":{"amount":19.99}}"#, "z").answers.isEmpty)
-        #expect(try world.till()?.amount == Decimal(1999) / 100 && world.hasLogged(#""y" sends"#, #""total":5"#))
+        #expect(try world.till()?.amount == Decimal(1999) / 100 && world.hasLogged(#""y" sends"#))
+        #expect(!world.hasLogged(#""total":"#) && !world.hasLogged("19.99"))
         #expect(try send(#"{"refuse":{"inReply":true}}"#, "u").answers.first?.error?.contains("Refusal") == true)
         #expect(throws: RemoteError.self) { try send(#"{"refuse":{"inReply":false}}"#, "v") }
         let mistakes = [
@@ -61,7 +62,7 @@ struct RepairTests {
             return try await watched.total
         }
         #expect(try seen == 100 && world.add(0) == 100 && world.add(1) == 101)
-        #expect(world.hasLogged("replaces the state", "The old value", #""total":7"#))
+        #expect(world.hasLogged("replaces the state", "Fields: ", "total") && !world.hasLogged(#""total":"#))
     }
 
     @Test("a replacement among turns in flight loses none and reorders none", .proves("durable-30"))
@@ -167,7 +168,7 @@ struct RepairTests {
         )
         try world.repair(on: 3) { try await $0.delete("a", of: "till", requestID: "d") }
         try world.simulation.advance(by: .seconds(3))
-        #expect(try world.till() == nil && world.hasLogged("deletes", #""total":7"#))
+        #expect(try world.till() == nil && world.hasLogged("deletes", "total") && !world.hasLogged(#""total":"#))
         #expect(try world.add(1) == 1)
         #expect(
             try world.repair { try await $0.delete("a", of: "till", requestID: "d") }.wasRepeated && world.add(0) == 1
@@ -192,7 +193,8 @@ struct RepairTests {
         #expect(try post(value.valueJSON).status == "400 Bad Request")
         #expect(try post(#"{"euros":5}"#).body?.contains(#""droppedFields":["cents"]"#) == true)
         try world.simulation.advance(by: .seconds(2))
-        #expect(try world.till()?.bills == [.done(5)] && world.hasLogged("replaces the job", #"{"cents":500}"#))
+        #expect(try world.till()?.bills == [.done(5)] && world.hasLogged("replaces the job"))
+        #expect(!world.hasLogged(#""cents":"#))
         #expect(try post(#"{"euros":5}"#).body?.contains(#""wasRepeated":true"#) == true)
     }
 
@@ -214,7 +216,7 @@ struct RepairTests {
         #expect(try world.repair(bills) == 1)
         let directory = try world.cluster().durableActors
         #expect(try world.simulation.run { try await directory.kinds() }.map(\.waitingMessages) == [1])
-        #expect(try world.repair(tills) == 2 && world.hasLogged("removes the kind", #""total":7"#))
+        #expect(try world.repair(tills) == 2 && world.hasLogged("removes the kind") && !world.hasLogged(#""total":"#))
         let left = try world.simulation.run {
             try await directory.read(.seconds(5)) { $0.sizeBytes + $0.jobs.sizeBytes }
         }

@@ -57,7 +57,7 @@ struct TransferTests {
         #expect(try world.export().count == 1)
         let older = [#"{"key":"a","version":0,"state":{"total":50}}"#]
         try world.repair { try await $0.importStates(older, of: "till", replacing: true, requestID: "i") }
-        #expect(try world.add(1) == 51 && world.hasLogged("replaces 1 states", #""total":7"#))
+        #expect(try world.add(1) == 51 && world.hasLogged("replaces 1 states") && !world.hasLogged(#""total":"#))
     }
 
     @Test("another file with the id of an import is refused, and the same one is not")

@@ -22,7 +22,7 @@ extension DurableRepairs {
         plan.identify(request, item.id, item.message.revision)
         guard try mayCommit(plan) else { return plan }
         let summary = "\(discards ? "discards" : "retries") message \(item.id) of \(actor)"
-        log(request, summary, plan, of: actor, old: message.messageJSON)
+        log(request, summary, plan, of: actor)
         return try await commit(plan, request) {
             try await cluster.resolve(message, discards: discards, timeout: timeout)
         }
@@ -50,8 +50,7 @@ extension DurableRepairs {
         }
         plan.identify(request, record?.job.stored.bytes.revision ?? 0, UInt64(plan.steps.count))
         guard try mayCommit(plan), !plan.steps.isEmpty else { return plan }
-        let old = record.map { untypedJSON($0.job.stored.bytes) } ?? "null"
-        log(request, "\(cancels ? "cancels" : "retries") the job \(id)", plan, of: id, old: old)
+        log(request, "\(cancels ? "cancels" : "retries") the job \(id)", plan, of: id)
         return try await commit(plan, request) {
             try await cluster.durableActors.intervene(intervention, inJob: key, of: kind, timeout: timeout)
         }

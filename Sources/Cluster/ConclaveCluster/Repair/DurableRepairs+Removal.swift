@@ -37,14 +37,14 @@ extension DurableRepairs {
     /// Removes all states, messages, timers and request ids of a kind, and its name.
     ///
     /// It is refused while a server hosts the kind, or while its actors have jobs. Without ``isForced``, it is also
-    /// refused if messages of other turns wait or were set aside. The log has the first 100 states.
+    /// refused if messages of other turns wait or were set aside.
     @discardableResult
     public func removeKind(_ kind: String, requestID: String, timeout: Duration = .seconds(10)) async throws -> Receipt
     {
         try await remove(ClusterName(ofActors: kind), requestID: requestID, timeout)
     }
 
-    /// Ends all jobs of a kind. It is refused while a server runs the kind. The log has the first 100 jobs.
+    /// Ends all jobs of a kind. It is refused while a server runs the kind.
     ///
     /// Each starter gets the outcome `cancelled`, unless ``DurableJob/preparesCancellation`` was false. It then gets
     /// none.
@@ -75,8 +75,7 @@ extension DurableRepairs {
         plan.identify(request, basis, old?.bytes.revision ?? 0, 1)
         let receipt = Receipt(count: 1, plan: plan)
         guard try mayCommit(plan) else { return receipt }
-        let oldJSON = await loggedJSON(of: old, actor.kind, timeout)
-        log(request, "deletes \(actor), which has \(belongings.timers.count) timers", plan, of: actor, old: oldJSON)
+        log(request, "deletes \(actor), with \(Self.fieldNames(of: old?.bytes))", plan, of: actor)
         let takesAnyState = revision == nil && requiredPlanID == nil
         let change = Repair.Change.delete(actor, revision: old?.bytes.revision ?? 0, isForced: takesAnyState)
         let repair = Repair(request: request, change: change, planned: Repair.Guard(basis: basis))
@@ -91,13 +90,11 @@ extension DurableRepairs {
         guard let (obstacle, table) = found else { return Receipt(wasRepeated: true) }
         if let obstacle { return try obstacle.receipt(for: .removeKind(kind)) }
         var plan = Plan()
-        var old = OldValues()
+        var count = 0
         var sends = 0
         for content in (0..<ShardID.count).compactMap({ table.shards[ShardID(kind: kind, index: $0)] }) {
-            for (key, state) in content.states.sorted(by: { $0.key < $1.key }) {
-                plan.add(.removeKey, key)
-                old.add(state.bytes, of: key)
-            }
+            for key in content.states.keys.sorted() { plan.add(.removeKey, key) }
+            count += content.states.count
             for (key, inbox) in content.inboxes.sorted(by: { $0.key < $1.key }) {
                 let items = inbox.allItems
                 for item in items { plan.add(item.timer == nil ? .removeMessage : .removeTimer, item, of: key) }
@@ -110,13 +107,13 @@ extension DurableRepairs {
         }
         for job in table.jobs(endingWith: kind) {
             plan.add(kind.isKindOfJob && !job.stored.cancellation.isEmpty ? .cancelJob : .removeJob, job)
-            if kind.isKindOfJob { old.add(job.stored.bytes, of: job.id.key) }
+            if kind.isKindOfJob { count += 1 }
         }
         let basis = table.basis(ofRemoving: kind).value
         plan.identify(request, basis)
-        let receipt = Receipt(count: old.count, plan: plan)
+        let receipt = Receipt(count: count, plan: plan)
         guard try mayCommit(plan) else { return receipt }
-        log(request, "removes the kind \(kind) with \(old.count) keys", plan, kind: kind, old: old.json)
+        log(request, "removes the kind \(kind) with \(count) keys", plan, kind: kind)
         let repair = Repair(request: request, change: .removeKind(kind), planned: Repair.Guard(basis: basis))
         return try await commit(repair, as: receipt, timeout)
     }

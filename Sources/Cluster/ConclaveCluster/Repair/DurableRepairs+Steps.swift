@@ -88,12 +88,6 @@ extension DurableRepairs {
         }
     }
 
-    func loggedJSON(of state: StoredState?, _ kind: ClusterName, _ timeout: Duration) async -> String {
-        guard let state else { return "null" }
-        let typed = try? await typedJSON(of: state, kind: kind, mustBeExact: true, timeout)
-        return typed ?? untypedJSON(state.bytes)
-    }
-
     func json(ofJob bytes: [UInt8], _ kind: ClusterName, _ timeout: Duration) async -> (text: String, isTyped: Bool) {
         let coder = jobCoder(of: kind)
         let typed = try? await cluster.isolated((kind.bytes + bytes).revision, timeout: timeout) { coder?.text(bytes) }
@@ -161,16 +155,11 @@ extension DurableRepairs {
     // MARK: Logging
 
     /// The line comes before the commit, so that no change is made without one.
-    func log(
-        _ request: Repair.Request,
-        _ action: String,
-        _ plan: Plan,
-        of actor: ActorKey,
-        old: String,
-        new: JSONTree? = nil
-    ) {
-        let fields = ["key": actor.key.text, "new": new?.text].compactMapValues { $0 }
-        log(request, action, plan, kind: actor.kind, old: old, fields)
+    ///
+    /// It has keys and the names of fields, but no value: logs have other readers than the data, and a repair may be
+    /// meant to erase that value.
+    func log(_ request: Repair.Request, _ action: String, _ plan: Plan, of actor: ActorKey) {
+        log(request, action, plan, kind: actor.kind, ["key": actor.key.text])
     }
 
     func log(
@@ -178,13 +167,17 @@ extension DurableRepairs {
         _ action: String,
         _ plan: Plan,
         kind: ClusterName,
-        old: String,
         _ more: [String: String] = [:]
     ) {
         let fields = more.merging(["kind": kind.text, "request": request.id.text]) { $1 }
-        let steps = plan.lines.joined(separator: "; ")
-        let text = "the repair \(request.id) \(action). The steps: \(steps). The old value: \(Self.safe(old))"
+        let text = "the repair \(request.id) \(action), in \(plan.textWithoutValues(namesFields: !kind.isKindOfJob))"
         cluster.system.publishAndPrintWhole(cluster.local.logLine(.warning, text, fields))
+    }
+
+    /// The names of a state's outermost fields. Names below them may be the keys of a dictionary, which are data.
+    static func fieldNames(of state: [UInt8]?) -> String {
+        let members = state.flatMap { try? JSONTree(parsing: Array(untypedJSON($0).utf8)) }?.members ?? []
+        return members.isEmpty ? "no fields" : "the fields " + members.map(\.name.excerpt).joined(separator: ", ")
     }
 
     /// Takes back the line that has announced the repair.
@@ -202,8 +195,8 @@ extension DurableRepairs {
         do {
             let answer = try await submit(repair, timeout)
             if case .delete(let actor, _, _) = repair.change, !answer.oldState.isEmpty {
-                let old = untypedJSON(answer.oldState)
-                log(repair.request, "has deleted a later state of \(actor)", receipt.plan, of: actor, old: old)
+                let action = "has deleted a later state of \(actor), with \(Self.fieldNames(of: answer.oldState))"
+                log(repair.request, action, receipt.plan, of: actor)
             }
             return try answer.receipt(for: repair.change).wasRepeated ? Receipt(wasRepeated: true) : receipt
         } catch {
@@ -263,30 +256,6 @@ extension DurableRepairs {
         case is AskError: unknown
         default: error
         }
-    }
-}
-
-/// The first old values of a change of many keys, for the log.
-struct OldValues: Sendable {
-    private static let limit = 100
-    private static let limitBytes = 1 << 20
-
-    private(set) var count = 0
-    private var first: [(key: ClusterName, bytes: [UInt8])] = []
-
-    mutating func add(_ bytes: [UInt8], of key: ClusterName) {
-        count += 1
-        if first.count < Self.limit { first.append((key, bytes)) }
-    }
-
-    /// An object with the stored form of each key.
-    var json: String {
-        var size = 0
-        let shown = first.sorted { $0.key < $1.key }.prefix { value in
-            defer { size += value.bytes.count }
-            return size < Self.limitBytes
-        }
-        return "{" + shown.map { "\($0.key):\(untypedJSON($0.bytes))" }.joined(separator: ",") + "}"
     }
 }
 

@@ -50,7 +50,7 @@ extension DurableRepairs {
     /// - Parameters:
     ///   - lines: without their line feeds.
     ///   - kind: ``DurableBehavior/kind``.
-    ///   - replacing: whether keys that have a state may get another. The log has the first 100 old states.
+    ///   - replacing: whether keys that have a state may get another.
     ///   - requestID: see ``DurableRepairs``.
     ///   - timeout: for each step.
     @discardableResult

@@ -21,8 +21,8 @@ extension ActorCluster {
 ///
 /// Each change makes a ``Plan``, and commits it only if the values that it changes are still those that it has read.
 /// A send has no such condition, and neither has a deletion without a revision or a required plan.
-/// Before that one commit, this server logs a warning with the plan and the old value, and with the operator's JSON in
-/// the field `new`. Turns that have not been committed run again with the new state, and watchers see it.
+/// Before that one commit, this server logs a warning with the plan's counts, keys and names of fields. The log gets no
+/// value. Turns that have not been committed run again with the new state, and watchers see it.
 ///
 /// Each change takes a request id of 1 to 200 bytes. After `ClusterError` with `outcomeUnknown`, repeat the call with
 /// the same id, on any server: it takes effect at most once. The cluster knows the ids of its last 1,000 repairs. A
@@ -138,8 +138,8 @@ public struct DurableRepairs: Sendable {
             )
             receipt.plan.identify(request, old == nil ? 0 : 1)
             guard try mayCommit(receipt.plan) else { return receipt }
-            let oldJSON = await loggedJSON(of: old, actor.kind, timeout)
-            log(request, "sends \(tree.text.excerpt) to \(actor)", receipt.plan, of: actor, old: oldJSON, new: tree)
+            let name = tree.members?.first?.name.excerpt ?? "a message"
+            log(request, "sends \(name) to \(actor)", receipt.plan, of: actor)
         }
         guard !isDryRun else { return receipt }
         do {
@@ -185,14 +185,13 @@ public struct DurableRepairs: Sendable {
             try type.state(from: tree, replacing: old, mayOpen: mayOpen, of: actor)
         }
         var receipt = Receipt(count: 1, droppedFields: isFresh ? Self.fields(of: old.bytes, lostIn: new.bytes) : [])
-        // The type's JSON would hide an altered value from the plan and the log.
+        // The type's JSON would hide an altered value from the plan.
         let typed = isAltered ? nil : try await typedJSON(of: old, kind: actor.kind, mustBeExact: true, timeout)
         let newTyped = try await typedJSON(of: new, kind: actor.kind, mustBeExact: true, timeout)
         receipt.plan.add(Self.differences(from: (old.bytes, typed), to: (new.bytes, newTyped), hints), of: actor.key)
         receipt.plan.identify(request)
         guard try mayCommit(receipt.plan) else { return receipt }
-        let oldJSON = typed ?? untypedJSON(old.bytes)
-        log(request, "replaces the state of \(actor)", receipt.plan, of: actor, old: oldJSON, new: tree)
+        log(request, "replaces the state of \(actor)", receipt.plan, of: actor)
         let change = Repair.Change.replace(actor, new, revision: old.bytes.revision)
         let repair = Repair(request: request, change: change, mayGrow: new.bytes.count > old.bytes.count)
         return try await commit(repair, as: receipt, timeout)
@@ -251,7 +250,7 @@ public struct DurableRepairs: Sendable {
         receipt.plan.add(record.isCancelled ? .cancelJob : .runJob, id.key)
         receipt.plan.identify(request)
         guard try mayCommit(receipt.plan) else { return receipt }
-        log(request, "replaces the job \(id)", receipt.plan, of: id, old: oldJSON, new: tree)
+        log(request, "replaces the job \(id)", receipt.plan, of: id)
         let repair = Repair(request: request, change: change, mayGrow: new.sizeBytes > old.sizeBytes)
         return try await commit(repair, as: receipt, timeout)
     }

@@ -63,15 +63,30 @@ extension DurableRepairs {
                     separator: " "
                 )
             }
-            let totals = counts.sorted { $0.key < $1.key }.map { action, count in
-                action.replacing(" ", with: " \(count) ") + (count == 1 ? "" : "s")
-            }
-            let summary = "plan \(id): " + (totals.isEmpty ? "no change" : totals.joined(separator: ", "))
             let mayReturn = count(.removeKey) > 0 && count(.keepMessage) + count(.keepJob) + count(.cancelJob) > 0
             let notes = mayReturn ? ["a kept message, or the outcome of a job, may store the key again"] : []
             let omitted = counts.values.reduce(0, &+) &- steps.count
             let rest = omitted > 0 ? ["\(omitted) more \(omitted == 1 ? "step is" : "steps are") not listed"] : []
             return (listed + rest + [summary] + notes).map(\.printable)
+        }
+
+        private var summary: String {
+            let totals = counts.sorted { $0.key < $1.key }.map { action, count in
+                action.replacing(" ", with: " \(count) ") + (count == 1 ? "" : "s")
+            }
+            return "plan \(id): " + (totals.isEmpty ? "no change" : totals.joined(separator: ", "))
+        }
+
+        /// For the log: the counts, the keys of the listed steps, and the outermost names of their fields.
+        ///
+        /// - Parameter namesFields: false for a job, whose whole value may be a dictionary.
+        func textWithoutValues(namesFields: Bool) -> String {
+            func list(_ title: String, _ names: [String]) -> String {
+                names.isEmpty ? "" : ". \(title): " + Set(names).sorted().joined(separator: ", ")
+            }
+            let paths = steps.filter { namesFields && $0.action == Action.changeField.rawValue }.compactMap(\.name)
+            let fields = paths.map { String($0.prefix { $0 != "." && $0 != "[" }) }.filter { !$0.isEmpty }
+            return summary + list("Keys", steps.map(\.key.jsonQuoted.printable)) + list("Fields", fields)
         }
 
         mutating func warn(_ text: String) { if !warnings.contains(text) { warnings.append(text) } }

@@ -148,17 +148,6 @@ package struct StateImport: Sendable {
         progress.basis.add(row.entry, replacing: state)
     }
 
-    /// Returns the old values of the keys that the plan lists.
-    private func oldValues() async throws -> OldValues {
-        let steps = progress.plan.steps.filter { $0.action == DurableRepairs.Plan.Action.changeKey.rawValue }
-        let actors = try steps.map { ActorKey(kind: kind, key: try ClusterName($0.key)) }
-        var old = OldValues()
-        guard !actors.isEmpty else { return old }
-        let states = try await repairs.read(timeout) { table in actors.map { table.state(of: $0) } }
-        for case (let actor, let state?) in zip(actors, states) { old.add(state.bytes, of: actor.key) }
-        return old
-    }
-
     // MARK: Committing
 
     /// Passes a part that is not the last to the table. Without a part, it passes only the progress.
@@ -200,7 +189,7 @@ package struct StateImport: Sendable {
             repair = Repair(request: progress.requestWithoutChanges(for: request), change: .importPart(empty))
         }
         let action = "imports \(nextLine - 1) lines into \(kind), and replaces \(plan.count(.changeKey)) states"
-        repairs.log(request, action, plan, kind: kind, old: try await oldValues().json)
+        repairs.log(request, action, plan, kind: kind)
         return try await repairs.commit(repair, as: receipt, timeout)
     }
 
