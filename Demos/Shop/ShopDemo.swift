@@ -51,14 +51,16 @@ struct ShopDemo {
         func ports() throws -> [UInt64: UInt16] {
             Dictionary(uniqueKeysWithValues: try Self.ids.map { ($0, try reservePort { try RaftPort().number }) })
         }
+        let directory = FileManager.default.temporaryDirectory.appending(path: "demo-shop-\(UUID())")
+        try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
         plan = Plan(
             ports: try ports(),
             inspectorPorts: try ports(),
-            directory: FileManager.default.temporaryDirectory.appending(path: "demo-shop-\(UUID())"),
+            password: try InspectorPassword(usualPath: directory.appending(path: "password").path),
+            directory: directory,
             // The warehouse restarts each server at once, so it can afford a lease that lasts on a busy machine.
             lease: .seconds(demo.texts["sqlite"] == nil ? 1 : 5)
         )
-        try FileManager.default.createDirectory(at: plan.directory, withIntermediateDirectories: true)
     }
 
     mutating func run() async throws {
@@ -87,6 +89,7 @@ struct ShopDemo {
     /// Sells something each second, and restarts a server five seconds after its end.
     private mutating func stayOpen(_ seconds: Int, after placed: Int) async throws {
         demo.part("The shop stays open for \(seconds) s. Open an inspector, and kill a server if you like")
+        print("   " + plan.password.advice)
         for id in Self.ids { printAddress(id) }
         let names = demo.texts["customers"]?.components(separatedBy: ",") ?? Customer.names
         try servers[Self.ids[0]]?.process.send(Command.registerCustomers(names))

@@ -12,6 +12,7 @@ struct Plan: Codable {
 
     let ports: [UInt64: UInt16]
     let inspectorPorts: [UInt64: UInt16]
+    let password: InspectorPassword
     let directory: URL
     let lease: Duration
 }
@@ -70,7 +71,8 @@ actor ShopServer: Partners {
         options.lease = plan.lease
         let cluster = try await ActorCluster(options, in: ActorSystem("\(id)", workers: 2, failureOutput: .none))
         let address = SocketAddress.loopback(port: plan.inspectorPorts[id.rawValue] ?? 0)
-        try Inspector.start(on: address, in: cluster.system, cluster: cluster, allowsChanges: true)
+        let password = try plan.password.read()
+        try Inspector.start(on: address, in: cluster.system, cluster: cluster, password: password, allowsChanges: true)
         let (lines, input) = AsyncStream.makeStream(of: String.self)
         Thread.detachNewThread {
             while let line = readLine() { input.yield(line) }

@@ -50,13 +50,17 @@ struct TroubledShop: Partners {
         try cluster.run(Greeting.self) { _, _ in Done() }
         _ = try await OrderLists(on: cluster).byStep.count(timeout: patience)
         guard let port = UInt16(demo.texts["port"] ?? "7080") else { throw Failure(description: "--port is no port") }
+        let password = try InspectorPassword(usualPath: "shop-password")
         let inspector = try Inspector.start(
             on: .loopback(port: port),
             in: cluster.system,
             cluster: cluster,
+            password: password.read(),
             allowsChanges: true
         )
         demo.part("The shop is open, with its inspector at \(inspector.url)")
+        print("   " + password.advice)
+        fflush(nil)
         _ = try await cluster.terminated()
     }
 

@@ -7,11 +7,13 @@ import urllib.request
 from collections.abc import Iterator
 from typing import Any
 
+from inspector_password import HEADERS
 from server import Server
 
 
 def get_json(url: str) -> Any:
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=120) as response:
+    request = urllib.request.Request(url, headers=HEADERS)
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=120) as response:
         return json.load(response)
 
 

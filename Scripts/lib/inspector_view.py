@@ -15,6 +15,7 @@ from pathlib import Path
 from browser import Browser
 from cluster import check, eventually, free_base_port, say, skip_missing
 from crowd import crowd, get_json
+from inspector_password import PASSWORD, logged_in
 from server import Server
 
 PATIENCE = 120
@@ -64,9 +65,9 @@ def lose_majority(url: str, others: list[int], inspect_shop: Callable[..., str])
 
 
 def see_trouble(browser: Browser, program: str, binary: str) -> None:
-    with crowd(program, 100_000) as load:
+    with crowd(program, 100_000, PASSWORD) as load:
         load.ask("trouble")
-        browser.visit(load.url)
+        browser.visit(logged_in(load.url))
         browser.read("#trouble", r"/guests/grump.*failed \d+ times.*Upset.*/guests/shy\\u200b.*mailbox full")
         check(browser.evaluate("document.querySelector('#trouble').getBoundingClientRect().bottom < innerHeight"),
               "the trouble is not on the first screen")

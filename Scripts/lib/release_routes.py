@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator
 
 from cluster import Client, Cluster, ReplyError, check, eventually
+from inspector_password import HEADERS
 from release_support import PATIENCE, Node, fields, insist, new_folder, require
 
 FILE = "routes.txt"
@@ -42,7 +43,7 @@ def items(text: str) -> list[str]:
 def fetch(port: int, path: str, body: str | None = None) -> tuple[int, str]:
     """Returns the status and the text. Of a stream of events, the text is only the first line."""
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)) as connection:
-        connection.request("GET" if body is None else "POST", path, body)
+        connection.request("GET" if body is None else "POST", path, body, HEADERS)
         response = connection.getresponse()
         is_stream = "event-stream" in response.getheader("content-type", "")
         return response.status, (response.readline() if is_stream else response.read()).decode()

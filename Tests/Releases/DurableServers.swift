@@ -160,7 +160,8 @@ final class DurableServers: Sendable {
         if FileManager.default.fileExists(atPath: "\(arguments[2])/IDENTITY") {
             try options.storage.recover(from: .directory(arguments[2]), cluster: options.name, id: id)
         } else if arguments[2] != "-" {
-            try options.storage.restore(backup: arguments[2], cluster: options.name, id: id)
+            // The recorded addresses may belong to other programs by now.
+            try options.storage.restore(backup: arguments[2], cluster: options.name, id: id, isForced: true)
         }
         let system = ActorSystem("server-\(id.rawValue)", failureOutput: .none)
         system.onLog { FileHandle.standardError.write(Data("\(id) \($0.level): \($0.text)\n".utf8)) }
@@ -189,7 +190,14 @@ final class DurableServers: Sendable {
         case "jobs": return try await JobCommands(server: server).run(Array(words[2...]))
         case "inspect":
             let address = SocketAddress.loopback(port: 0)
-            let inspector = try Inspector.start(on: address, in: server.system, cluster: server, allowsChanges: true)
+            let password = ProcessInfo.processInfo.environment["INSPECTOR_PASSWORD"].map { Secret($0) }
+            let inspector = try Inspector.start(
+                on: address,
+                in: server.system,
+                cluster: server,
+                password: password,
+                allowsChanges: true
+            )
             return ["port": Int(inspector.address.port)]
         case "token": return ["token": token.withLock { $0 }]
         case "register":

@@ -112,7 +112,14 @@ enum LoneServer {
         if arguments[1].contains(Journal.kind) { _ = try cluster.host(Journal.self) }
         if arguments[1].contains(Shelf.kind) { _ = try cluster.host(Shelf.self) }
         if arguments[1].contains(Donor.kind) { _ = try cluster.host(Donor.self) }
-        let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: true)
+        let password = ProcessInfo.processInfo.environment["INSPECTOR_PASSWORD"].map { Secret($0) }
+        let inspector = try Inspector.start(
+            on: .loopback(port: 0),
+            in: system,
+            cluster: cluster,
+            password: password,
+            allowsChanges: true
+        )
         FileHandle.standardOutput.write(Data("\(inspector.address.port)\n".utf8))
         while readLine() != nil {}
         await system.shutdown()

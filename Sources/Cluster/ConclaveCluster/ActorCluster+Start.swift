@@ -25,7 +25,7 @@ extension ActorCluster {
     /// Does not wait for the other servers. Calls that need a majority wait for it until their timeout.
     ///
     /// - Throws: `ClusterError` for invalid options; `RaftPortTaken`; `RaftNodeError` if the storage or the addresses
-    ///   cannot be used, a secret is missing, or encryption lacks a working OpenSSL or a secret of 16 bytes.
+    ///   cannot be used, a secret is missing, or required encryption lacks a working OpenSSL or a secret of 16 bytes.
     public convenience init(_ options: ActorClusterOptions, in system: ActorSystem) async throws {
         var options = options
         options.refusals = RefusalLog(clock: system.clock)
@@ -79,7 +79,7 @@ private struct OpenedServer: Sendable {
     init(_ options: ActorClusterOptions, _ machine: ClusterMachine, in system: ActorSystem) throws {
         try options.restoreIfDue()
         if options.runsAlone {
-            var raft = try options.raftOptions()
+            var raft = try options.raftOptions(on: .current)
             raft.internals.clusterID = options.restoredCluster
             let network = RaftTransport.inMemory(RaftNetwork())
             node = try RaftNode(raft, machine: machine, storage: options.storage, transport: network, in: system)
@@ -100,7 +100,7 @@ private struct OpenedServer: Sendable {
         _ machine: ClusterMachine,
         in system: ActorSystem
     ) throws -> (RaftNode<ClusterMachine>, address: String, any Transport) {
-        var raft = try options.raftOptions()
+        var raft = try options.raftOptions(on: .current)
         let actorRoutes = try options.checked(options.actorRoutes)
         var addresses = try options.peers.mapValues(HostAddress.init(ofServer:))
         guard let own = addresses[options.id] else { preconditionFailure("the options were not checked") }
@@ -136,10 +136,10 @@ private struct OpenedServer: Sendable {
         links.peerTimeout = options.remote.peerTimeout
         links.secret = options.secret
         links.oldSecret = options.oldSecret
-        links.encryption = options.encryption
+        links.encrypt(options.encryption)
         links.refusals = options.refusals
         let failures = LinkLog(options.id, links: "the actors' link", in: system)
-        links.onEvent = { failures.recordOnlyTLSFailure($0) }
+        links.onEvent = { failures.recordOnlyEncryption($0) }
         return (node, address.description, TCPTransport(listeningOn: actorPort.socket, links, events: events))
     }
 }

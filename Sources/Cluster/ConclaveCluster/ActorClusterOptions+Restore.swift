@@ -19,12 +19,15 @@ extension ActorClusterOptions {
     ///
     /// - Parameters:
     ///   - recordsName: false for a temporary copy of a backup.
+    ///   - forceAdvice: how the caller sets `isRestoreForced`.
     ///   - unrecorded: is called if that file cannot be written. A start must then fail, because it repeats without an
     ///     operator.
     @discardableResult
-    package func restoreIfDue(recordsName: Bool = true, unrecorded: (ClusterError) throws -> Void = { throw $0 })
-        throws -> Bool
-    {
+    package func restoreIfDue(
+        recordsName: Bool = true,
+        forceAdvice: String = "set isRestoreForced",
+        unrecorded: (ClusterError) throws -> Void = { throw $0 }
+    ) throws -> Bool {
         guard let backup = restoreFrom, !storage.hasData, try raftOptions().members == [id] else { return false }
         let record = try RestoreRecord(of: backup)
         guard !record.contains(name) else {
@@ -40,7 +43,7 @@ extension ActorClusterOptions {
             try unrecorded(error)
             isRecorded = false
         }
-        try restoreActors(from: backup)
+        try restoreActors(from: backup, forceAdvice: forceAdvice)
         if isRecorded { try record.write(adding: name) }
         return true
     }
@@ -54,11 +57,17 @@ extension ActorClusterOptions {
         return (try? WriteAheadLog.identity(on: disk))?.cluster
     }
 
-    /// Refuses a backup that this build could not open.
-    private func restoreActors(from backup: String) throws {
+    /// Refuses a backup that this build could not open, or whose cluster still runs.
+    private func restoreActors(from backup: String, forceAdvice: String) throws {
         var splitter = SnapshotSplitter(DurableTable.Settings())
         let check = StateCheck(take: { try splitter.take($0) }, finish: { _ = try splitter.finish() })
-        do { try storage.restore(backup: backup, cluster: name, id: id, check: check) } catch {
+        do throws(RaftNodeError) {
+            try storage
+                .restore(backup: backup, cluster: name, id: id, isForced: isRestoreForced, secret: secret, check: check)
+        } catch {
+            if let running = error.cause as? OriginalServers {
+                throw ClusterError(.invalid, running.text(toForce: forceAdvice))
+            }
             guard error.cause is UnreadableClusterData else { throw error }
             let advice = "Restore the key-value store with 'conclave cluster --restore'"
             throw ClusterError(.invalid, "\(backup) is no backup of actors, or is from a later release. \(advice)")

@@ -36,10 +36,11 @@ public struct ActorClusterOptions: Sendable {
     /// A second secret that this server accepts. To change the secret without an outage, restart one server after the
     /// other with both, and then again with only the new one.
     public var oldSecret: Secret?
-    /// Whether this server encrypts its traffic with the others, on both ports; off by default.
+    /// Whether this server encrypts its traffic with the others, on both ports; `preferred` by default.
     ///
-    /// It needs ``secret`` and OpenSSL 3 or 4. `ClusterStatus.Member.isEncrypted` shows the effect.
-    public var encryption = LinkEncryption.off
+    /// It needs ``secret`` and OpenSSL 3 or 4. With a secret, each link that stays plain causes a warning.
+    /// `ClusterStatus.Member.isEncrypted` shows the effect.
+    public var encryption = LinkEncryption.preferred
     /// Where this server keeps its log. Tests may use `RaftStorage.memory()`.
     public var storage: RaftStorage
     /// Whether a majority of the founders may found the cluster without the others. A sole founder needs this.
@@ -56,7 +57,14 @@ public struct ActorClusterOptions: Sendable {
     /// A backup is restored once for each name: a file beside it, whose name ends with `.restored`, lists the names. A
     /// server with an address also adds its name there when it starts with data. If the storage is empty and the name
     /// is listed, the start fails, because a second cluster of that name must not arise.
+    ///
+    /// The start also fails while a server answers at an address that the backup lists, unless ``isRestoreForced``.
     public var restoreFrom: String?
+    /// Whether ``restoreFrom`` restores although a server of the backup answers; false by default.
+    ///
+    /// Both clusters then run the same timers, jobs and singletons. Set it only for a copy that cannot reach your
+    /// outside systems.
+    public var isRestoreForced = false
     /// Whether this server may get a vote; true by default. Only a server that joins can clear it.
     ///
     /// Clear it on servers that come and go, or are far away: they then never count toward a majority. They still hold
@@ -109,12 +117,15 @@ public struct ActorClusterOptions: Sendable {
         get { remote.messageLimitBytes }
         set { remote.messageLimitBytes = newValue }
     }
-    /// The memory for this server's replica and log, at least 64 MiB; nil (the default) for no limit.
+    /// The memory for this server's replica and log, at least 64 MiB.
+    ///
+    /// With nil, the default, the servers on a machine share three quarters of its memory. In a container, the limit is
+    /// at most what the rule below allows. A simulated server has no limit by default.
     ///
     /// Half of it is for durable actors and names. Beyond that, turns that add data fail with `limit`. From seven
-    /// eighths of that half on, old request ids make space. Use the same value on all servers.
+    /// eighths of that half on, old request ids make space. Use the same value on all servers: the leader's applies.
     ///
-    /// The log warns at three quarters of that half. Without a limit, it warns when the process reaches three quarters
+    /// The log warns at three quarters of that half. With nil, it also warns when the process reaches three quarters
     /// of the memory of its machine or container. ``ClusterStatus/sizes`` has the figures.
     ///
     /// The process can exceed this limit. Give its container one and a half times as much, plus 256 MiB, plus what
@@ -276,6 +287,20 @@ public struct ActorClusterOptions: Sendable {
     }
 
     var times: LeaseTimes { LeaseTimes(lease: Nanoseconds(lease)) }
+
+    /// Like `raftOptions()`, for a real machine. Its memory gives the default limit.
+    func raftOptions(on memory: AvailableMemory) throws(ClusterError) -> RaftNodeOptions {
+        var raft = try raftOptions()
+        guard memoryLimitBytes == nil else { return raft }
+        // The start reports a malformed address.
+        let addresses = peers.compactMapValues { try? HostAddress($0) }
+        let neighbours = addresses.values.count { $0.host == addresses[id]?.host }
+        let joinsLocally = !isFounder && addresses[id]?.isLoopback == true
+        let servers = joinsLocally ? AvailableMemory.serversAfterJoin : max(1, neighbours)
+        raft.memoryLimitBytes = memory.shareInProgram(ofServers: servers)
+        raft.internals.hasDefaultMemoryLimit = true
+        return raft
+    }
 
     /// Checks the options, and returns those for Raft.
     package func raftOptions() throws(ClusterError) -> RaftNodeOptions {

@@ -13,8 +13,15 @@ struct InspectedProgram: Sendable {
     /// How long a request waits for a majority. Two such waits fit into the time limit of a connection.
     private static let requestTimeout = Duration.seconds(3)
     private static let scanTimeout = Duration.seconds(9)
+    static let noPasswordText =
+        "This inspector has no password, so it hides keys, states, messages, names of actors and errors, and changes "
+        + "nothing. Pass 'password' to 'Inspector.start', and send it with each request."
+    /// Replaces a text that may have a key or a value.
+    static let hiddenText = "Only an inspector with a password shows the details"
 
     let allowsChanges: Bool
+    /// False without a password. The answers that need none then leave out all that may be a key or a value.
+    private let showsData: Bool
     private let system: ActorSystem
     private let trees: ActorRef<SharedScan<ActorTree>.Message>
     private let durable: Durable?
@@ -35,12 +42,14 @@ struct InspectedProgram: Sendable {
     init(
         cluster: ActorCluster?,
         allowsChanges: Bool,
+        showsData: Bool = true,
         isSimulated: Bool = false,
         under context: borrowing Context<Never>
     ) throws {
         let system = context.system
         self.system = system
         self.allowsChanges = allowsChanges
+        self.showsData = showsData
         system.recorder.start()
         trees = try context.spawn("actors", options: .inspector) {
             SharedScan<ActorTree> { previous in
@@ -49,6 +58,7 @@ struct InspectedProgram: Sendable {
                     // own work would wait there behind all questions, which busy workers take slowly.
                     await Task(executorPreference: system.taskExecutor) {}.value
                 }
+                if !showsData { census.hideNames(andErrors: Self.hiddenText) }
                 return ActorTree(&census, at: system.clock.now, after: previous)
             }
         }
@@ -86,7 +96,9 @@ struct InspectedProgram: Sendable {
         return try durable.repairs.backups.hold(request)
     }
 
-    private var status: StatusReport { StatusReport(system, durable?.cluster.status, allowsChanges: allowsChanges) }
+    private var status: StatusReport {
+        StatusReport(system, durable?.cluster.status, allowsChanges: allowsChanges, showsData: showsData)
+    }
 
     private var cluster: ActorCluster {
         get throws {
@@ -123,7 +135,8 @@ struct InspectedProgram: Sendable {
         case .history: return .json(HistoryReport(of: system))
         case .kinds:
             let scan = try await scan()
-            return .json(ReportPage(rows: scan.kinds, total: scan.kinds.count, ageSeconds: scan.ageSeconds))
+            let kinds = showsData ? scan.kinds : scan.kinds.map { $0.hidingData(Self.hiddenText) }
+            return .json(ReportPage(rows: kinds, total: kinds.count, ageSeconds: scan.ageSeconds))
         case .setAside(let id, let limit):
             return .json(try await scan().setAsideMessages(after: id, limit: limit, readable: readable))
         case .jobs(let key, let limit): return .json(try await scan().failingJobs(after: key, limit: limit))

@@ -7,10 +7,10 @@ import ConclaveText
 /// Shows a running program to its operator: as a live page, as JSON, and as metrics.
 ///
 /// ```swift
-/// let inspector = try Inspector.start(on: .loopback(port: 7080), in: system, cluster: cluster)
+/// let inspector = try Inspector.start(on: .loopback(port: 7080), in: system, cluster: cluster, password: password)
 /// ```
 ///
-/// It does no work between requests.
+/// Without a password, it shows only counts, sizes and types. It does no work between requests.
 public struct Inspector: Sendable {
     /// Enough for a state of 256 KiB and a page of messages, even if JSON must escape each byte twice.
     private static let outputLimitBytes = 8 << 20
@@ -38,9 +38,10 @@ public struct Inspector: Sendable {
     ///   - address: where to listen.
     ///   - system: the actors to show.
     ///   - cluster: the servers and durable actors to show, if the system has a cluster.
-    ///   - password: required in every request except `/livez` and `/readyz`. HTTP does not encrypt it.
+    ///   - password: required in every request except `/livez` and `/readyz`. HTTP does not encrypt it. Without one,
+    ///     the inspector hides keys, states, messages, names of actors and errors, and refuses changes and backups.
     ///   - allowsChanges: whether viewers may retry and discard messages, retry and cancel jobs, and make the changes
-    ///     of `DurableRepairs`.
+    ///     of `DurableRepairs`. It needs a password.
     ///   - publicAddress: the page's address in a browser, if a proxy such as nginx stands in front. It has at most
     ///     1,024 bytes, as in `https://ops.example.org/shop/`. The proxy may remove its path from requests, or keep it.
     /// - Throws: `ClusterError` with `invalid` if `publicAddress` is malformed, or if a password is missing. Only
@@ -91,7 +92,12 @@ public struct Inspector: Sendable {
         let supervisor = try ActorOrigin.library.marking {
             try system.spawn("inspector") {
                 InspectorSupervisor { context in
-                    let program = try InspectedProgram(cluster: cluster, allowsChanges: allowsChanges, under: context)
+                    let program = try InspectedProgram(
+                        cluster: cluster,
+                        allowsChanges: allowsChanges,
+                        showsData: password != nil,
+                        under: context
+                    )
                     let service = InspectorService(program: program, password: password, publicAddress: proxy)
                     try context.spawn("http", options: .inspector) {
                         HTTPConnection.listener(

@@ -28,12 +28,14 @@ struct InspectorService: HTTPService {
     }
 
     private func question(in request: HTTPRequest, isFromLoopback: Bool) throws(HTTPRefusal) -> Question {
-        try Question(
+        let question = try Question(
             publicAddress?.asDirect(request) ?? request,
             isFromLoopback: isFromLoopback,
             password: password,
             allowsChanges: program.allowsChanges
         )
+        guard password != nil || !question.needsPassword else { throw .forbidden(InspectedProgram.noPasswordText) }
+        return question
     }
 }
 
@@ -57,6 +59,14 @@ enum Question: Equatable, Sendable {
     case intervene(Intervention)
     case repair(RepairQuestion)
     case holdBackup(request: String)
+
+    /// Whether the answer may have keys, states or messages. Each user of the machine can reach loopback.
+    var needsPassword: Bool {
+        switch self {
+        case .file, .liveness, .readiness, .metrics, .status, .actors, .history, .kinds: false
+        case .keys, .key, .search, .setAside, .jobs, .intervene, .repair, .holdBackup: true
+        }
+    }
 
     init(_ request: HTTPRequest, isFromLoopback: Bool, password: Secret?, allowsChanges: Bool) throws(HTTPRefusal) {
         try request.checkReferer()

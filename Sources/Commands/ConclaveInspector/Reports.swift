@@ -51,6 +51,8 @@ package struct StatusReport: Codable, Equatable, Sendable {
 
     package let system: String
     package let allowsChanges: Bool
+    /// What the inspector hides, and how to see it. Nil if it has a password.
+    package var notice: String?
     package let deadLetters: Int
     package let failures: Int
     package let restarts: Int
@@ -58,10 +60,11 @@ package struct StatusReport: Codable, Equatable, Sendable {
     package let lateReplies: Int
     package let cluster: Cluster?
 
-    init(_ system: ActorSystem, _ status: ClusterStatus?, allowsChanges: Bool) {
+    init(_ system: ActorSystem, _ status: ClusterStatus?, allowsChanges: Bool, showsData: Bool = true) {
         let counts = system.counts
         self.system = system.name
-        self.allowsChanges = allowsChanges
+        self.allowsChanges = allowsChanges && showsData
+        notice = showsData ? nil : InspectedProgram.noPasswordText
         deadLetters = counts.deadLetters
         failures = counts.failures
         restarts = counts.restarts
@@ -94,7 +97,7 @@ package struct StatusReport: Codable, Equatable, Sendable {
                 jobAttempts: status.jobAttempts.mapValues { Count(total: $0.total, failed: $0.failed) },
                 encryption: status.encryption.rawValue,
                 refusals: status.refusals.map(RefusalReport.init),
-                sizes: SizesReport(status.sizes)
+                sizes: SizesReport(status.sizes, showsData: showsData)
             )
         }
     }

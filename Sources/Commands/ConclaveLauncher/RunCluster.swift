@@ -1,4 +1,6 @@
+import ConclaveNet
 package import ConclaveProgram
+import ConclaveRaft
 import ConclaveStoreNode
 import ConclaveSystem
 import Dispatch
@@ -8,7 +10,7 @@ package func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
     do throws(CommandFailure) {
         CurrentProcess.sealInheritedDescriptors()
         for warning in options.access.warnings { StandardStreams.writeError("conclave: warning: \(warning)\n") }
-        try options.access.requireLibrary()
+        if options.access.encryption == .required { try options.access.requireLibrary() }
         if let file = options.restoreFile {
             let index = try ClusterDirectory.restore(file, options)
             StandardStreams.writeError(

@@ -45,14 +45,14 @@ import Testing
         }
     }
 
-    @Test("the setting reaches each server, and needs a long secret")
+    @Test("the setting reaches each server, and required needs a long secret")
     func servers() {
         let cases = [
-            ("--cluster-secret-file SHORT", "runs with off"), ("--encryption off", "runs with off"),
+            ("--cluster-secret-file LONG", "runs with preferred"), ("--encryption off", "runs with off"),
             ("--encryption Required --cluster-secret-file LONG", "runs with required"),
             ("--encryption=preferred --cluster-secret-file LONG", "runs with preferred"),
             ("--encryption required", "needs --cluster-secret-file"),
-            ("--encryption preferred --cluster-secret-file SHORT", "at least 16 bytes"),
+            ("--encryption required --cluster-secret-file SHORT", "at least 16 bytes"),
             ("--encryption required --cluster-secret-file LONG --old-secret-file SHORT", "SHORT. To make a secret"),
             ("--encryption on", "choose from: off, preferred, required"),
         ]
@@ -86,7 +86,7 @@ import Testing
             .linkFailed(NodeID(2), changed, retryIn: .zero), .peerConnectionEnded(NodeID(2), changed),
         ]
         for event in round + round + [.linkFailed(NodeID(2), .closed, retryIn: .zero)] {
-            log.recordOnlyTLSFailure(event)
+            log.recordOnlyEncryption(event)
         }
         await system.shutdown()
         #expect(levels.withLock { $0 } == [.warning, .warning, .warning, .debug, .debug, .debug])
@@ -99,6 +99,14 @@ import Testing
             return
         }
         #expect(options.command(seed: 1).hasSuffix(" --encryption required"))
+    }
+
+    @Test("each link that stays plain causes a warning, once a minute")
+    func plainLinks() {
+        var news = LinkLines(of: NodeID(1))
+        let events = ([2, 3, 2] as [UInt64]).map { NetworkEvent.unencrypted(NodeID($0), cause: "no OpenSSL") }
+        let lines = events.compactMap { news.line(for: $0, at: .seconds(5)) }
+        #expect(lines == [2, 3].map { "warning: the link of server 1 to server \($0) is not encrypted: no OpenSSL" })
     }
 
     @Test("a failure of TLS is logged once a minute, even if the link was already lost")

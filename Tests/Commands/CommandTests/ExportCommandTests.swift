@@ -36,13 +36,15 @@ private struct Ticket: DurableBehavior, Sendable {
     }
 }
 
+private let password = Secret("secret")
+
 /// Runs the command, which blocks, on a thread of its own. Returns its output and its hints.
 private func export(_ words: [String], at address: HostAddress) async throws -> String {
     let repair = try #require(try InspectRepair(ScannedArguments(["export", "ticket"] + words, subcommand: .inspect)))
     return try await withCheckedThrowingContinuation { continuation in
         Thread.detachNewThread {
             var hints = ""
-            let run = ExportRun(repair, InspectorClient(address: address, password: nil), isJSON: false)
+            let run = ExportRun(repair, InspectorClient(address: address, password: password), isJSON: false)
             continuation.resume(with: Result { try run.run(hints: &hints) + hints })
         }
     }
@@ -186,15 +188,17 @@ struct ExportCommandTests {
         options.storage = .memory()
         let cluster = try await ActorCluster(options, in: system)
         _ = try await cluster.host(Ticket.self).ask("a", timeout: .seconds(120)) { .set(Ticket(), $0) }
-        let address = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster).address
-        let client = InspectorClient(address: HostAddress(address), password: nil, timeoutSeconds: endlessSeconds)
+        let address = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, password: password)
+            .address
+        let client = InspectorClient(address: HostAddress(address), password: password, timeoutSeconds: endlessSeconds)
         let failure = await #expect(throws: CommandFailure.self) {
             try await onOwnThread {
                 func begin() throws -> Int? {
                     try client.ask("/api/backup?request=a", for: BackupReport.self, body: []).value.id
                 }
                 let held = try RawClient("\(address)")
-                _ = try held.ask("POST /api/backup-hold?request=a HTTP/1.0\r\nHost: \(address)\r\n")
+                let headers = "Host: \(address)\r\nAuthorization: Bearer secret\r\n"
+                _ = try held.ask("POST /api/backup-hold?request=a HTTP/1.0\r\n" + headers)
                 var id: Int?
                 repeat { id = try begin() } while isOpen && id == nil
                 held.endInput()
@@ -244,11 +248,17 @@ struct ExportCommandTests {
         for (key, ticket) in ["=a": full, "b": Ticket(price: 5)] {
             _ = try await tickets.ask(key, timeout: .seconds(120)) { .set(ticket, $0) }
         }
-        var inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster)
+        var inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, password: password)
         var address: HostAddress { HostAddress(inspector.address) }
         func restartInspector(allowsChanges: Bool) async throws {
             await inspector.stop()
-            inspector = try .start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: allowsChanges)
+            inspector = try .start(
+                on: .loopback(port: 0),
+                in: system,
+                cluster: cluster,
+                password: password,
+                allowsChanges: allowsChanges
+            )
         }
         let folder = try TemporaryDirectory.created()
 

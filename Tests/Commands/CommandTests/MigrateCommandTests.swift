@@ -59,7 +59,11 @@ struct MigrateCommandTests {
     }
 
     private func migrate(_ words: String..., at inspector: Inspector) async throws -> String {
-        let line = ["migrate", "voucher", "-p", "\(inspector.address.port)"] + words
+        let folder = try TemporaryDirectory.created()
+        defer { withExtendedLifetime(folder) {} }
+        try Data("secret".utf8).write(to: URL(filePath: folder["password"]))
+        let line =
+            ["migrate", "voucher", "-p", "\(inspector.address.port)", "--password-file", folder["password"]] + words
         return try await Task(executorPreference: OwnThreads.shared) {
             var hints = ""
             return try await runInspect(InspectOptions(ScannedArguments(line, subcommand: .inspect)), hints: &hints)
@@ -70,7 +74,13 @@ struct MigrateCommandTests {
     func planRunRepeat() async throws {
         let cluster = try await upgrade()
         let system = cluster.system
-        let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: true)
+        let inspector = try Inspector.start(
+            on: .loopback(port: 0),
+            in: system,
+            cluster: cluster,
+            password: Secret("secret"),
+            allowsChanges: true
+        )
 
         let dryRun = try await migrate("--dry-run", at: inspector)
         let plan = try #require(dryRun.firstMatch(of: /plan (\S+): migrate 3 states to version 1\n/), "\(dryRun)").1

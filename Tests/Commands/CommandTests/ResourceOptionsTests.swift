@@ -1,5 +1,4 @@
 import ConclaveKeyValue
-import ConclaveRaft
 import ConclaveRaftLog
 import ConclaveTestSupport
 import RaftCore
@@ -8,6 +7,7 @@ import Testing
 @testable import ConclaveCommand
 @testable import ConclaveLauncher
 @testable import ConclaveProgram
+@testable import ConclaveRaft
 @testable import ConclaveStoreNode
 
 @Suite("What a server may use", .admitted(.realTime))

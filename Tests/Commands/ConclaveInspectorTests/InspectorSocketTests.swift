@@ -19,6 +19,8 @@ import Testing
 @Suite("The inspector's port", .admitted(.realTime))
 struct InspectorSocketTests {
     private let system = ActorSystem.pauseless("inspected")
+    private let password = Secret("secret")
+    private let login = "Authorization: Bearer secret"
 
     private static let changes =
         ["retry?id=1", "discard?id=1", "retry-job?kind=a&key=b", "cancel-job?kind=a&key=b"]
@@ -94,12 +96,11 @@ struct InspectorSocketTests {
                 request(line, "Referer: http://evil.test/"), request(line, "Referer: http://localhost.evil.test/"),
                 request(line, host: "evil.test", "Origin: http://evil.test", "Sec-Fetch-Site: same-origin"),
             ]
-            #expect(await codes(inspector, hostile) == hostile.map { _ in 403 }, "\(line)")
-            #expect(
-                await codes(inspector, [request(line, "Origin: http://localhost")]) == [
-                    line.hasPrefix("GET") ? 200 : 404
-                ]
-            )
+            for text in await responses(inspector, hostile) {
+                #expect(text.hasPrefix("HTTP/1.1 403") && !text.contains("has no password"), "\(line)")
+            }
+            let own = await responses(inspector, [request(line, "Origin: http://localhost")])[0]
+            #expect(line.hasPrefix("GET") ? own.hasPrefix("HTTP/1.1 200") : own.contains("has no password"), "\(own)")
         }
         let allowed = [
             request("GET /", "Referer: http://wiki.test/"), request("GET /metrics", "Referer: http://localhost/"),
@@ -114,9 +115,9 @@ struct InspectorSocketTests {
 
     @Test("a client that expects 100 Continue gets it, unless its head is refused")
     func expectation() async throws {
-        let inspector = try Inspector.start(on: .loopback(port: 0), in: system, allowsChanges: true)
+        let inspector = try Inspector.start(on: .loopback(port: 0), in: system, password: password, allowsChanges: true)
         let heads = ["Content-Length: 2000", "Transfer-Encoding: chunked", "Content-Length: 2000000000"].map {
-            request("POST /api/import?kind=a&request=r", "Expect: 100-continue", $0)
+            request("POST /api/import?kind=a&request=r", login, "Expect: 100-continue", $0)
         }
         #expect(await codes(inspector, heads) == [100, 100, 413])
         await system.shutdown()
@@ -124,9 +125,7 @@ struct InspectorSocketTests {
 
     @Test("a large body needs an allowed change, and is refused by its announced length")
     func bodies() async throws {
-        let password = Secret("secret".utf8)
         let inspector = try Inspector.start(on: .loopback(port: 0), in: system, password: password, allowsChanges: true)
-        let login = "Authorization: Bearer secret"
         let line = "POST /api/import?kind=a&request=r"
         let limit = RepairQuestion.maximumBodyBytes
         let requests = [
@@ -274,6 +273,53 @@ struct InspectorSocketTests {
         #expect(throws: HTTPRefusal.self) { try HTTPQuery([0x61, 0x3D, 0xE9], allowed: ["a"]) }
     }
 
+    private struct Session: Behavior {
+        struct Failure: Error { let card = "private-card" }
+
+        func receive(_ message: consuming Int, _ context: borrowing Context<Int>) throws { throw Failure() }
+    }
+
+    private struct Member: DurableBehavior {
+        static let kind = "member"
+        enum Message: Codable { case fill(Reply<Done>) }
+        var text = ""
+
+        mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
+            guard case .fill(let reply) = message else { return }
+            text = String(repeating: "private-", count: 30_000)
+            reply()
+        }
+    }
+
+    @Test("only an inspector with a password shows keys, values, names and errors", arguments: [false, true])
+    func privateData(hasPassword: Bool) async throws {
+        let system = ActorSystem("inspected", workers: 2, failureOutput: .none)
+        var options = ActorClusterOptions(directory: "")
+        options.storage = .memory()
+        let cluster = try await ActorCluster(options, in: system)
+        let inspector = try Inspector.start(
+            on: .loopback(port: 0),
+            in: system,
+            cluster: cluster,
+            password: hasPassword ? password : nil,
+            allowsChanges: true
+        )
+        _ = try await cluster.host(Member.self).ask("private-key", timeout: .seconds(120)) { .fill($0) }
+        try system.spawn("private-name", options: .permanent) { Session() }.send(1)
+        while system.counts.restarts == 0 || cluster.status.sizes.warnings.isEmpty { await Task.yield() }
+
+        let open = ["status", "actors?library=1&depth=16"].map { "GET /api/" + $0 }
+        let key = "?kind=member&key=private-key"
+        let closed = ["keys?kind=member", "export?kind=member", "key" + key, "value" + key].map { "GET /api/" + $0 }
+        let texts = await responses(inspector, (open + closed).map { request($0, login) })
+        #expect(texts.map { $0.contains("private-") } == texts.map { _ in hasPassword })
+        let others = ["backup?request=a", "delete\(key)&request=a&dry-run=1"].map { request("POST /api/" + $0, login) }
+        let refusals = texts[2...] + (await responses(inspector, others + [request("GET /api/set-aside", login)]))
+        #expect(refusals.allSatisfy { $0.contains("Pass 'password' to 'Inspector.start'") != hasPassword })
+        #expect(await codes(inspector, ["/metrics", "/api/kinds"].map { request("GET " + $0, login) }) == [200, 200])
+        await system.shutdown()
+    }
+
     @Test("damaged requests cause no failure and no dead letter")
     func garbage() async throws {
         var random = TestRandom.seeded()
@@ -281,7 +327,13 @@ struct InspectorSocketTests {
         options.storage = .memory()
         options.lease = .seconds(20)
         let cluster = try await ActorCluster(options, in: system)
-        let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: true)
+        let inspector = try Inspector.start(
+            on: .loopback(port: 0),
+            in: system,
+            cluster: cluster,
+            password: password,
+            allowsChanges: true
+        )
         let samples = [
             request("GET /api/actors?under=1&after=1&limit=10&depth=2&toggled=1.1,2"),
             request("GET /api/actors?search=a%2F&sort=name&library=1&after=1"),
@@ -290,7 +342,7 @@ struct InspectorSocketTests {
             request("POST /api/retry?id=9223372036854775807", "Content-Length: 0"),
         ]
         let requests = (0..<testSize(quick: 300, full: 2000)).map { _ in
-            var bytes = samples[random.below(samples.count)]
+            var bytes = Array(samples[random.below(samples.count)].dropLast(2)) + "\(login)\r\n\r\n".utf8
             for _ in 0...random.below(3) {
                 let place = random.below(bytes.count)
                 let noise = random.below(3) == 0 ? random.bytes(random.below(4)) : [bytes[random.below(bytes.count)]]
@@ -300,10 +352,10 @@ struct InspectorSocketTests {
         }
         let found = Set(await codes(inspector, requests))
         #expect(
-            found.isSuperset(of: [200, 400, 404]) && found.isSubset(of: [nil, 200, 400, 403, 404, 405, 413, 501]),
+            found.isSuperset(of: [200, 400, 404]) && found.isSubset(of: [nil, 200, 400, 401, 403, 404, 405, 413, 501]),
             "\(found)"
         )
-        #expect(await codes(inspector, [request("GET /api/actors")]) == [200])
+        #expect(await codes(inspector, [request("GET /api/actors", login)]) == [200])
         // A viewer must not raise the counts that it reads.
         #expect(system.counts.failures == 0 && system.counts.deadLetters == 0)
         await system.shutdown()

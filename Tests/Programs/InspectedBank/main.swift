@@ -17,7 +17,14 @@ struct Account: DurableBehavior {
 let system = ActorSystem("bank")
 let cluster = try await ActorCluster(directory: "bank-data", in: system)
 _ = try cluster.host(Account.self)
-let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: true)
+let password = ProcessInfo.processInfo.environment["INSPECTOR_PASSWORD"].map { Secret($0) }
+let inspector = try Inspector.start(
+    on: .loopback(port: 0),
+    in: system,
+    cluster: cluster,
+    password: password,
+    allowsChanges: true
+)
 FileHandle.standardOutput.write(Data("inspector at http://127.0.0.1:\(inspector.address.port)/\n".utf8))
 // The script ends this process. The sleep in real time only limits its life if the script is killed.
 try await Task.sleep(for: .seconds(1800))

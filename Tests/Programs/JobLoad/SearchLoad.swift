@@ -8,7 +8,13 @@ extension JobRates {
         switch (command, numbers.count) {
         case ("inspect-orders", 0):
             _ = try cluster.host(Order.self)
-            let inspector = try Inspector.start(on: .loopback(port: 0), in: cluster.system, cluster: cluster)
+            let password = ProcessInfo.processInfo.environment["INSPECTOR_PASSWORD"].map { Secret($0) }
+            let inspector = try Inspector.start(
+                on: .loopback(port: 0),
+                in: cluster.system,
+                cluster: cluster,
+                password: password
+            )
             return ["port": Double(inspector.address.port)]
         case ("place-orders", 2):
             let orders = try cluster.host(Order.self)

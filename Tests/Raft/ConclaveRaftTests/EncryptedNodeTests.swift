@@ -37,7 +37,7 @@ import Testing
         let systems = settings.mapValues { ActorSystem.pauseless("\($0)") }
         let nodes = try settings.keys.sorted().map { id in
             var options = RaftNodeOptions(cluster: "total", id: id, members: Set(settings.keys))
-            options.encryption = settings[id]!
+            if settings[id] == .off { options.encryption = .off }
             let transport = RaftTransport.tcp(ports[id]!, peers: ports.mapValues(\.number), secret: long)
             return try RaftNode(options, machine: Total(), storage: .memory(), transport: transport, in: systems[id]!)
         }
@@ -51,15 +51,15 @@ import Testing
         for system in systems.values { await system.shutdown() }
     }
 
-    @Test("encryption refuses a missing or short secret", arguments: [LinkEncryption.preferred, .required])
-    func refusals(encryption: LinkEncryption) async throws {
+    @Test("required encryption refuses a missing or short secret")
+    func refusals() async throws {
         let system = ActorSystem.pauseless("refusals")
         let cases: [(Secret?, Secret?, String)] = [
             (nil, nil, "needs a secret"), (short, nil, "the secret is too short"),
             (long, short, "the old secret is too short"),
         ]
         for (secret, old, expected) in cases {
-            let error = #expect(throws: RaftNodeError.self) { try startAlone(encryption, secret, old: old, in: system) }
+            let error = #expect(throws: RaftNodeError.self) { try startAlone(.required, secret, old: old, in: system) }
             #expect(error?.description.contains(expected) == true)
         }
         await system.shutdown()

@@ -1,17 +1,18 @@
 /// Whether servers encrypt the traffic between them, with TLS 1.3 and keys derived from the cluster secret.
 ///
 /// Encryption needs a secret of at least 16 bytes, and OpenSSL 3 or 4 with a configuration that allows the handshake.
-/// Without them, a server does not start. Certificates are not needed.
+/// Certificates are not needed.
 ///
-/// To encrypt a running cluster, restart one server after the other with `preferred`, and then again with `required`.
+/// When all links of a cluster are encrypted, restart one server after the other with `required`.
 public enum LinkEncryption: String, Sendable, CaseIterable {
     /// All links are plain text. OpenSSL is not loaded.
     case off
-    /// Links are encrypted unless the other server has encryption off.
+    /// Links are encrypted if both servers can encrypt. This is the default.
     ///
-    /// An attacker who can change the traffic can force plain text. Use this only on the way to or from `required`.
+    /// A server with a secret warns of each link that stays plain. An attacker who can change the traffic can force
+    /// plain text.
     case preferred
-    /// All links are encrypted. Servers that cannot encrypt are refused.
+    /// All links are encrypted. A server that cannot encrypt does not start, and is refused by the others.
     case required
 }
 
@@ -23,7 +24,7 @@ extension LinkEncryption {
 }
 
 extension Secret {
-    /// Shorter secrets cause a warning, and are refused with encryption.
+    /// Shorter secrets cause a warning, and are never used for encryption.
     package static let minimumKeyBytes = 16
 
     package var isTooShortForKey: Bool { revealed.count < Self.minimumKeyBytes }

@@ -37,16 +37,34 @@ package struct KindReport: Codable, Equatable, Sendable {
     package var indexes: [IndexReport]?
     /// How the type of the server that answers differs from the stored data. Nil if no difference is known.
     package var typeFindings: [TypeFindingReport]?
+
+    /// The same report with `notice` in place of each text that may have a key or a value.
+    package func hidingData(_ notice: String) -> Self {
+        var report = self
+        report.indexes = indexes?.map { index in
+            var index = index
+            if index.problem != nil { index.problem = "it is not ready. \(notice)" }
+            return index
+        }
+        report.typeFindings = typeFindings?.map { finding in
+            var finding = finding
+            finding.key = ""
+            finding.fields = []
+            finding.text = "the type of '\(name)' differs from the stored data. \(notice)"
+            return finding
+        }
+        return report
+    }
 }
 
 /// See `TypeReport.Finding`.
 package struct TypeFindingReport: Codable, Equatable, Sendable {
-    package let key: String
+    package fileprivate(set) var key: String
     package let subject: String
     package let effect: String
-    package let fields: [String]
+    package fileprivate(set) var fields: [String]
     package let isProblem: Bool
-    package let text: String
+    package fileprivate(set) var text: String
 
     init(_ finding: TypeReport.Finding) {
         key = finding.key

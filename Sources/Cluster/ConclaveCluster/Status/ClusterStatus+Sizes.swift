@@ -15,7 +15,7 @@ extension ClusterStatus {
 
         /// The memory of all state: durable actors, their inboxes and request ids, jobs and names.
         public let stateBytes: Int
-        /// The limit of ``stateBytes``: half of ``ActorClusterOptions/memoryLimitBytes``, or nil without that.
+        /// The limit of ``stateBytes``: half of ``ActorClusterOptions/memoryLimitBytes``. Nil only in a simulation.
         public let stateLimitBytes: Int?
         /// For each kind of durable actor that has stored states, its largest key, or one of several such keys.
         public let largestKeys: [String: LargestKey]
@@ -23,7 +23,7 @@ extension ClusterStatus {
         public var keyLimitBytes: Int { DurableLimit.stateBytes }
         /// The memory of this server's indexes.
         public let indexBytes: Int
-        /// The limit of ``indexBytes``: an eighth of ``ActorClusterOptions/memoryLimitBytes``, or nil without that.
+        /// The limit of ``indexBytes``: an eighth of the memory limit. Nil only in a simulation.
         public let indexLimitBytes: Int?
         /// The resident memory of this process, read every 2 s. Nil in a simulation.
         public let processBytes: Int?

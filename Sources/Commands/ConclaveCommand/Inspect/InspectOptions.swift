@@ -3,6 +3,12 @@ import ConclaveLauncher
 import ConclaveNet
 import ConclaveStoreNode
 
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
 /// The arguments of `conclave inspect`.
 struct InspectOptions: Equatable {
     enum Action: Equatable {
@@ -50,7 +56,10 @@ struct InspectOptions: Equatable {
         address = proxy?.server ?? host?.with(port: port) ?? HostAddress(.loopback(port: port))
         prefix = proxy?.prefix ?? ""
         actors = try ActorListOptions(arguments)
-        let passwordFile = try SecretFile("--password-file", in: arguments)
+        let usualFile = ProcessInfo.processInfo.environment["CONCLAVE_INSPECTOR_PASSWORD_FILE"]
+        // A restore asks no inspector, and may run as a user who cannot read that file.
+        let fallback = arguments.words.first == "restore" ? nil : usualFile
+        let passwordFile = try SecretFile("--password-file", in: arguments, fallback: fallback)
         password = passwordFile?.secret
         warning = passwordFile?.warning
         json = arguments.has("--json")

@@ -6,7 +6,7 @@ struct InspectRepair: Equatable {
     static let changes: [RepairSubcommand] = [.send, .replace, .delete, .remove, .import, .migrate]
     private static let subcommandsOfOptions: KeyValuePairs<String, [RepairSubcommand]> = [
         "--revision": [.replace, .delete], "--request-id": changes,
-        "--force": [.remove, .import, .migrate, .backup], "--partial": [.import],
+        "--force": [.remove, .import, .migrate, .backup, .restore], "--partial": [.import],
         "--replace": [.import], "--name": [.restore], "--id": [.restore],
         "--csv": [.export], "--semicolons": [.export], "--position": [.export], "--begin": [.export],
         "--raw": [.export],

@@ -12,7 +12,11 @@ extension InspectText {
         if sizes.indexBytes > 0 { rows.append(row("indexes", sizes.indexBytes, sizes.indexLimitBytes)) }
         if let bytes = sizes.processBytes { rows.append(row("this process", bytes, sizes.processLimitBytes)) }
         rows += sizes.largestKeys.map {
-            row("largest key of \($0.kind): \($0.key.visibleKey)", $0.bytes, sizes.keyLimitBytes)
+            row(
+                "largest key of \($0.kind)" + ($0.key.map { ": \($0.visibleKey)" } ?? ""),
+                $0.bytes,
+                sizes.keyLimitBytes
+            )
         }
         let warnings = sizes.warnings.map { "warning: \($0.printable)\n" }
         return "\n" + AdminTable(["data", "size", "limit"], rows).text + warnings.joined()

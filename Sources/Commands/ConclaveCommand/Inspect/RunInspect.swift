@@ -1,6 +1,7 @@
 import ConclaveCluster
 import ConclaveInspector
 import ConclaveProgram
+import ConclaveText
 
 /// Returns the output of `conclave inspect`, and adds the text for standard error to `hints`.
 func runInspect(_ options: InspectOptions, hints: inout String) async throws -> String {
@@ -24,6 +25,7 @@ func runInspect(_ options: InspectOptions, hints: inout String) async throws -> 
         let isReadable = status.value.cluster?.hasMajority == true
         let kinds = isReadable ? try client.ask("/api/kinds", for: ReportPage<KindReport>.self) : nil
         guard options.json else {
+            hints += status.value.notice.map { $0.printable + "\n" } ?? ""
             hints += kinds.map { $0.value.hints + $0.value.problemHints } ?? ""
             return try status.value.checked(InspectText.overview(status.value, tree.value, kinds?.value))
         }

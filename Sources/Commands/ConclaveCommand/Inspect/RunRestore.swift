@@ -11,6 +11,7 @@ func runRestore(_ repair: InspectRepair, isJSON: Bool) throws(CommandFailure) ->
     let id = NodeID(UInt64(repair.serverID))
     var options = ActorClusterOptions(id: id, peers: [id: "127.0.0.1:0"], directory: directory)
     options.name = repair.name
+    options.isRestoreForced = repair.isForced
     // The service's user must be able to write its data, also after an interrupted restore.
     options.storage.keepsOwner = true
     if repair.words[0] == "-" {
@@ -29,7 +30,7 @@ private func restore(_ file: String, _ options: ActorClusterOptions, isCopy: Boo
     options.restoreFrom = file
     let isRestored: Bool
     do {
-        isRestored = try options.restoreIfDue(recordsName: !isCopy) { _ in
+        isRestored = try options.restoreIfDue(recordsName: !isCopy, forceAdvice: "pass --force") { _ in
             StandardStreams.warn(
                 "\(file).restored cannot be written, so it does not record this name. Use the name only once"
             )

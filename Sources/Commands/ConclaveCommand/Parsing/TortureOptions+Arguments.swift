@@ -19,7 +19,7 @@ extension TortureOptions {
             }
             allowedGap = .milliseconds(gap)
         }
-        encryption = try LinkEncryption(arguments)
+        encryption = try LinkEncryption(arguments, default: .off)
         outputDirectory = arguments.values["--output"] ?? outputDirectory
         replacements = try arguments.list("--replacements")?.map(Self.style)
         planFile = arguments.values["--plan"]

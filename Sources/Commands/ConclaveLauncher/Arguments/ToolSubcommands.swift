@@ -86,7 +86,7 @@ enum ToolSubcommands {
             placeholder: "N",
             help: "seconds that writes may fail while no fault is active (default 3)"
         ),
-        LinkEncryption.specification,
+        LinkEncryption.specification(default: .off),
         OptionSpec(
             name: "--output",
             placeholder: "DIR",
@@ -182,7 +182,7 @@ enum ToolSubcommands {
         OptionSpec(name: "--partial", help: "for import: take an export that lacks its last line"),
         OptionSpec(name: "--dry-run", help: "for a change: only print its plan"),
         OptionSpec(name: "--plan", placeholder: "ID", help: "for a change: refuse any other plan than this one"),
-        OptionSpec(name: "--force", help: "for remove, import, migrate, backup: accept what a refusal names"),
+        OptionSpec(name: "--force", help: "for remove, import, migrate, backup, restore: override a refusal"),
         OptionSpec(name: "--name", placeholder: "NAME", help: "for restore: the name of the new cluster"),
         OptionSpec(name: "--id", placeholder: "N", help: "for restore: the id of its server (default 1)"),
         OptionSpec(name: "--json", help: "print the inspector's JSON"),
@@ -220,6 +220,9 @@ enum ToolSubcommands {
           import KIND FILE      store all states of an export, or none
           export … --begin      follow the kind from now on
           migrate KIND          bring all states to the current version; this ends rollbacks
+
+        An inspector without a password shows no keys, states or messages, and changes nothing. For one with a
+        password, pass --password-file, or name that file in CONCLAVE_INSPECTOR_PASSWORD_FILE.
 
         For JSON, you may also pass @FILE. For JSON or FILE, - is standard input or output. Hints go to
         standard error. Put -- before a key that begins with a dash.

@@ -26,7 +26,7 @@ extension AccessOptions {
             placeholder: "FILE",
             help: "a cluster secret that is still accepted while you change it"
         ),
-        LinkEncryption.specification,
+        LinkEncryption.specification(default: defaults.encryption),
     ]
 
     static let notes = """
@@ -37,9 +37,10 @@ extension AccessOptions {
           \(SecretFile.recipe("password"))
           \(SecretFile.recipe("cluster-secret"))
 
-        With --encryption required, servers encrypt their links with a key from the cluster secret. That needs
-        OpenSSL 3 or 4. Clients still send the password and their data in plain text. On a network that you do not
-        trust, give them a TLS proxy. See the article "Securing a cluster".
+        Servers with a cluster secret encrypt their links, and warn of each link that stays plain. That needs
+        OpenSSL 3 or 4. With --encryption required, they refuse plain links. Clients still send the password and their
+        data in plain text. On a network that you do not trust, give them a TLS proxy. See the article "Securing a
+        cluster".
         """
 
     /// - Parameters:
@@ -57,7 +58,7 @@ extension AccessOptions {
         passwordFile = try SecretFile("--password-file", in: arguments)
         clusterSecretFile = try SecretFile("--cluster-secret-file", in: arguments)
         oldClusterSecretFile = try SecretFile("--old-secret-file", in: arguments)
-        encryption = try LinkEncryption(arguments)
+        encryption = try LinkEncryption(arguments, default: encryption)
 
         func refusal(_ message: String) -> UsageError { UsageError(message: message, subcommand: arguments.subcommand) }
         if oldClusterSecretFile != nil, clusterSecretFile == nil {
@@ -85,9 +86,9 @@ extension AccessOptions {
         }
     }
 
-    /// Why the secrets cannot be used for the encryption that was asked for.
+    /// Why the secrets cannot be used for required encryption.
     private var encryptionFlaw: String? {
-        guard encryption != .off else { return nil }
+        guard encryption == .required else { return nil }
         guard clusterSecretFile != nil else { return "--encryption needs --cluster-secret-file FILE" }
         let short = [clusterSecretFile, oldClusterSecretFile].compactMap { $0 }.first { $0.secret.isTooShortForKey }
         return short.map { "--encryption needs secrets of at least \(Secret.minimumKeyBytes) bytes, unlike \($0.path)" }

@@ -3,9 +3,9 @@ import ConclaveProgram
 package import ConclaveStoreNode
 
 extension SecretFile {
-    /// Reads the file that `option` names. Nil if the option is not given.
-    package init?(_ option: String, in arguments: ScannedArguments) throws(UsageError) {
-        guard let path = arguments.values[option] else { return nil }
+    /// Reads the file that `option` names. Without the option, it reads `fallback`, or else is nil.
+    package init?(_ option: String, in arguments: ScannedArguments, fallback: String? = nil) throws(UsageError) {
+        guard let path = arguments.values[option] ?? fallback else { return nil }
         func refusal(_ text: String) -> UsageError {
             UsageError(message: "\(option): \(text)", subcommand: arguments.subcommand)
         }

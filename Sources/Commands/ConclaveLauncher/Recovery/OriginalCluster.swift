@@ -2,11 +2,10 @@ import ConclaveAdmin
 import ConclaveKeyValue
 import ConclaveNet
 import ConclaveProgram
+import ConclaveRaft
 import ConclaveRaftLog
 import ConclaveStoreNode
-import Dispatch
 import RaftCore
-import Synchronization
 
 /// The store that runs at the client addresses in a backup. An empty directory knows no members, but a backup does.
 ///
@@ -28,10 +27,8 @@ struct OriginalCluster {
         self.ask = ask
     }
 
-    /// A backup without a readable configuration lists no server. The restore reports any damage.
     init(of backup: SnapshotReader, password: Secret?) {
-        let members = (try? backup.configuration()).flatMap { Configuration(decoding: $0) }
-        self.init(members ?? .unknown) { Self.sighting(of: $0, at: $1, password: password) }
+        self.init(Configuration(listedIn: backup)) { Self.sighting(of: $0, at: $1, password: password) }
     }
 
     /// Like `refuseSplit(at:)`, for new servers that would have these client addresses.
@@ -52,17 +49,8 @@ struct OriginalCluster {
         try refuseSplit(at: id, among: askMembers(), remedy: remedy)
     }
 
-    /// Asks all at once, because each lookup or server may hang.
     private func askMembers() -> [(id: NodeID, seen: Sighting)] {
-        let running = Mutex<[(id: NodeID, seen: Sighting)]>([])
-        let group = DispatchGroup()
-        for record in members.records {
-            DispatchQueue(label: "conclave.ask").async(group: group) { [ask] in
-                if let seen = ask(record.id, record.clientAddress) { running.withLock { $0.append((record.id, seen)) } }
-            }
-        }
-        group.wait()
-        return running.withLock { $0 }.sorted { $0.id < $1.id }
+        members.askAll { [ask] in ask($0.id, $0.clientAddress) }
     }
 
     private func refuseSplit(at id: NodeID, among running: [(id: NodeID, seen: Sighting)], remedy: String)

@@ -12,7 +12,7 @@ package struct AccessOptions: Equatable {
     package var passwordFile: SecretFile?
     package var clusterSecretFile: SecretFile?
     package var oldClusterSecretFile: SecretFile?
-    package var encryption = LinkEncryption.off
+    package var encryption = LinkEncryption.preferred
 
     package static var defaults: Self { Self() }
 
@@ -33,11 +33,11 @@ package struct AccessOptions: Equatable {
         if let passwordFile { arguments.append("--password-file=\(passwordFile.path)") }
         if let clusterSecretFile { arguments.append("--cluster-secret-file=\(clusterSecretFile.path)") }
         if let oldClusterSecretFile { arguments.append("--old-secret-file=\(oldClusterSecretFile.path)") }
-        if encryption != .off { arguments.append("--encryption=\(encryption.rawValue)") }
+        if encryption != .preferred { arguments.append("--encryption=\(encryption.rawValue)") }
         return arguments
     }
 
-    /// Fails if servers with these options would not find OpenSSL, or its configuration forbids their handshake.
+    /// Fails if servers would not find OpenSSL, or its configuration forbids their handshake.
     package func requireLibrary() throws(CommandFailure) {
         do { try encryption.loadLibrary() } catch { throw CommandFailure(code: .unavailable, message: "\(error)") }
     }
@@ -61,11 +61,6 @@ package struct AccessOptions: Equatable {
             warnings.append(
                 "the old cluster secret is still accepted. When all servers have the new one, restart them without "
                     + "--old-secret-file"
-            )
-        }
-        if encryption == .preferred {
-            warnings.append(
-                "plain text is still accepted. When all servers encrypt, restart them with --encryption required"
             )
         }
         return warnings

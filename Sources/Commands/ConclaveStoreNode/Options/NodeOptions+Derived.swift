@@ -10,7 +10,7 @@ extension NodeOptions {
     /// others.
     private var servers: Int {
         guard let own = peers.first(where: { $0.id == id }) else {
-            return join?.host == access.advertisedHost.host ? 4 : 1
+            return join?.host == access.advertisedHost.host ? AvailableMemory.serversAfterJoin : 1
         }
         return peers.count { $0.address.host == own.address.host }
     }

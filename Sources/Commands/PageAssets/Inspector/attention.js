@@ -35,7 +35,7 @@ export class Attention {
         title: [`Retry message ${id}`], label: "Yes, retry", tone: "good", words: "The key gets the message again.",
       }),
       this.#button("Discard", "discard", { id }, {
-        title: [`Discard message ${id}`], label: "Discard for good", tone: "bad", words: "The log gets the message.",
+        title: [`Discard message ${id}`], label: "Discard for good", tone: "bad", words: "No copy of the message is kept.",
       }));
   }
 

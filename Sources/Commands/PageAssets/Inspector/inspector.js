@@ -26,8 +26,9 @@ const kinds = new Source("kinds", () => isReadable() && {}, data => {
   if (data) keys.offer(data.rows);
   draw();
 });
-const attention = new Attention(status, isReadable, draw);
-const keys = new Keys(attention, isReadable, draw);
+const showsData = () => isReadable() && !status.data.notice;
+const attention = new Attention(status, showsData, draw);
+const keys = new Keys(attention, showsData, draw);
 const actors = new Actors(data => {
   if (data) tiles.takeTree(data);
   draw();
@@ -58,8 +59,9 @@ function health() {
 function summary() {
   if (status.error) return `${status.error} This is its last report.`;
   if (!status.data) return [];
-  const { system, cluster, allowsChanges } = status.data;
+  const { system, cluster, allowsChanges, notice } = status.data;
   const subject = cluster ? `As server ${cluster.id} sees it` : visible(system);
+  if (notice) return `${subject} · ${notice}`;
   return cluster && !allowsChanges ? `${subject} · read-only` : subject;
 }
 
@@ -85,6 +87,7 @@ function draw() {
   document.body.classList.toggle("offline", Boolean(status.error));
   document.body.classList.toggle("clustered", Boolean(cluster));
   document.body.classList.toggle("keyed", Boolean(cluster) && keys.showsKey);
+  document.body.classList.toggle("locked", Boolean(status.data?.notice));
   document.body.classList.toggle("stale", cluster?.hasMajority === false);
 }
 

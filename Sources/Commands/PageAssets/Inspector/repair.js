@@ -39,7 +39,7 @@ async function edit(kind, key) {
   const { valueJSON, revision, message } = await request("value", target).catch(error => error);
   ask({
     title: ["Correct", kindLabel(kind), key], label: "Replace it",
-    words: message ?? "This fails if the value changes meanwhile. The log gets the old value.",
+    words: message ?? "This fails if the value changes meanwhile.",
     editor: message ? undefined : { original: indented(valueJSON), revision },
     act: ({ draft, parameters }) => {
       if (message) throw new Error("Go back, and try again.");

@@ -28,6 +28,7 @@ export function sizesView(sizes) {
       sizes.indexBytes > 0 && row("Indexes", sizes.indexBytes, sizes.indexLimitBytes),
       sizes.processBytes !== undefined && row("This process", sizes.processBytes, sizes.processLimitBytes),
       sizes.largestKeys.map(({ kind, key, bytes }) =>
-        row(["Largest key of ", text(kind), ": ", keyLink(kind, key, text(key))], bytes, sizes.keyLimitBytes))),
+        row(["Largest key of ", text(kind), key !== undefined && [": ", keyLink(kind, key, text(key))]],
+          bytes, sizes.keyLimitBytes))),
   ];
 }

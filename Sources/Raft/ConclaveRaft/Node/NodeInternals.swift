@@ -15,6 +15,8 @@ package struct NodeInternals: Sendable {
     package var serviceError: @Sendable (RaftNodeError) -> any Error = { $0 }
     /// The name under which operators know the memory limit.
     package var memoryOption = "memoryLimitBytes"
+    /// Whether the memory limit is only a default. The program's own memory may then still fill its container.
+    package var hasDefaultMemoryLimit = false
     /// The options that operators raise for a slow disk.
     package var timeoutOptions = "electionTimeout and requestTimeout"
     /// False if the program warns of the state's size itself.

@@ -66,7 +66,7 @@ extension RaftNode {
     ///
     /// The cluster keeps running. The file is replaced only by a complete, checked and synced backup, which only its
     /// owner can read. A backup of another cluster, or one with later data, is replaced only with `isForced`. See
-    /// `RaftStorage.restore(backup:cluster:id:)`.
+    /// `RaftStorage.restore(backup:cluster:id:isForced:)`.
     ///
     /// - Parameters:
     ///   - path: a regular file or a new name, in a directory that exists.

@@ -1,3 +1,4 @@
+package import ConclaveNet
 package import ConclaveRaftLog
 import ConclaveSystem
 public import RaftCore
@@ -34,18 +35,35 @@ extension RaftStorage {
     ///   - path: the backup.
     ///   - cluster: a name that no cluster has had before, so that the old and the new nodes refuse each other.
     ///   - id: the only member of the new cluster.
-    /// - Throws: `RaftNodeError` if the backup is damaged, or this storage is not empty or cannot be written.
-    public func restore(backup path: String, cluster: String, id: NodeID) throws(RaftNodeError) {
-        try restore(backup: path, cluster: cluster, id: id, check: nil)
+    ///   - isForced: whether to restore although a server answers at an address that the backup lists. The copy then
+    ///     runs beside its original.
+    /// - Throws: `RaftNodeError` if such a server answers, if the backup is damaged, or if this storage is not empty or
+    ///   cannot be written.
+    public func restore(backup path: String, cluster: String, id: NodeID, isForced: Bool = false) throws(RaftNodeError)
+    {
+        try restore(backup: path, cluster: cluster, id: id, isForced: isForced, check: nil)
     }
 
     /// Reads the backup once. If it is damaged or `check` throws, the storage keeps nothing of it.
-    package func restore(backup path: String, cluster: String, id: NodeID, check: StateCheck?) throws(RaftNodeError) {
+    ///
+    /// - Parameter secret: that of the new cluster. See `OriginalServers`.
+    package func restore(
+        backup path: String,
+        cluster: String,
+        id: NodeID,
+        isForced: Bool = false,
+        secret: Secret? = nil,
+        check: StateCheck?
+    ) throws(RaftNodeError) {
         do {
             let (source, name) = try PosixDisk.containing(path, opensReadOnly: true)
             let backup = try SnapshotReader(copy: name, on: source)
             let term = backup.info.position.term
             let new = ClusterID(name: cluster)
+            let listed = Configuration(listedIn: backup)
+            if !isForced, let running = OriginalServers(among: listed, restoredAs: new, secret: secret) {
+                throw running
+            }
             try begin(new, of: MemberRecord(id), term: term, snapshot: backup, check: check, storesTime: true)
         } catch {
             throw RaftNodeError(.storage, error)

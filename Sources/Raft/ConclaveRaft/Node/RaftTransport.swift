@@ -37,7 +37,7 @@ public struct RaftTransport: Sendable {
         return RaftTransport(kind: .tcp(TCPSettings(port: port, addresses: addresses, secret: secret, isLocal: true)))
     }
 
-    /// TCP between machines. It is encrypted only with `RaftNodeOptions.encryption`.
+    /// TCP between machines. With a secret, it is encrypted as `RaftNodeOptions.encryption` says.
     ///
     /// ```swift
     /// let secret = Secret(try Data(contentsOf: URL(filePath: "cluster-secret")))

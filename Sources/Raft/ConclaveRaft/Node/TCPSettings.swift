@@ -39,7 +39,7 @@ struct TCPSettings: Sendable {
             }
             if oldSecret != nil { throw refusal("an old secret needs a new one. Pass a secret") }
         }
-        if options.encryption != .off {
+        if options.encryption == .required {
             if secret == nil { throw refusal("encryption needs a secret. Pass the same one to all servers") }
             if let shortSecret { throw refusal("encryption cannot start, because \(shortSecret)") }
             do { try options.encryption.loadLibrary() } catch { throw RaftNodeError(.sockets, error) }

@@ -11,6 +11,8 @@ package final class LinkLog: Sendable {
     private let links: String
     private let clock: ActorClock
     private let lines: Topic<LogLine>
+    /// Also reaches standard error in a program without a log.
+    private let publishAndPrint: @Sendable (LogLine) -> Void
     private let policy = Mutex(LinkLogPolicy())
 
     /// - Parameter links: what the lines call a link, such as "the link".
@@ -19,16 +21,17 @@ package final class LinkLog: Sendable {
         self.links = links
         clock = system.clock
         lines = system.logLines
+        publishAndPrint = { [weak system] in system?.publishAndPrint($0) }
     }
 
     package func record(_ event: NetworkEvent) { publish(event, isSelected: updatePolicy(with: event)) }
 
     /// For a second port to the same peers, whose other events would repeat those of the first port.
-    package func recordOnlyTLSFailure(_ event: NetworkEvent) {
+    package func recordOnlyEncryption(_ event: NetworkEvent) {
         // The policy needs all events to know the state of each link.
         let isSelected = updatePolicy(with: event)
         switch event {
-        case .linkFailed(_, .encryption, _), .peerConnectionEnded(_?, .encryption):
+        case .linkFailed(_, .encryption, _), .peerConnectionEnded(_?, .encryption), .unencrypted:
             publish(event, isSelected: isSelected)
         default: break
         }
@@ -49,12 +52,14 @@ package final class LinkLog: Sendable {
             case .linkFailed(_, let failure, _) where failure.concernsSecret: .error
             default: .warning
             }
-        lines.publish(LogLine(level, "\(id): \(text(of: event))", event: "raft", ["node": "\(id)"]))
+        let line = LogLine(level, "\(id): \(text(of: event))", event: "raft", ["node": "\(id)"])
+        if case .unencrypted = event { publishAndPrint(line) } else { lines.publish(line) }
     }
 
     private func text(of event: NetworkEvent) -> String {
         switch event {
         case .linked(let peer, _): "\(links) to \(peer) is up"
+        case .unencrypted(let peer, let cause): "\(links) to \(peer) is not encrypted: \(cause)"
         case .linkFailed(let peer, let failure, _): "\(links) to \(peer) failed: \(failure)"
         case .peerConnectionEnded(let peer?, let failure): "\(links) from \(peer) failed: \(failure)"
         case .peerConnectionEnded(nil, let failure): "a connection to this node ended: \(failure)"

@@ -22,6 +22,7 @@ package struct LinkLogPolicy: Sendable {
         /// This server closed an inbound connection because of what it received.
         case closed(NodeID?, LinkFailure)
         case timingConflicts(NodeID)
+        case unencrypted(NodeID, cause: String)
         case addressOverridden(AddressOverride)
     }
 
@@ -77,6 +78,8 @@ package struct LinkLogPolicy: Sendable {
     private var subjects: [Subject: WarningLimit] = [:]
     /// Apart from `subjects`, so that strangers cannot hide an attack. Its peers were dialled or have authenticated.
     private var tlsSubjects: [TLSSubject: WarningLimit] = [:]
+    /// Apart from `subjects` too. Its peers have authenticated.
+    private var plainLinks: [NodeID: WarningLimit] = [:]
 
     package init() {}
 
@@ -86,6 +89,9 @@ package struct LinkLogPolicy: Sendable {
         case .linked(let peer, let hasConflictingTiming): linked(peer, hasConflictingTiming, now)
         case .linkFailed(let peer, let failure, _): failed(peer, failure, now)
         case .peerConnectionEnded(let peer, let failure): ended(peer, failure, now)
+        case .unencrypted(let peer, let cause):
+            plainLinks[peer, default: WarningLimit()].allows(at: now, every: Self.subjectInterval)
+                ? .unencrypted(peer, cause: cause) : nil
         case .addressOverridden(let change): .addressOverridden(change)
         case .framesDropped, .listener: nil
         }

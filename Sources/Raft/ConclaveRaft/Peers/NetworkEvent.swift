@@ -8,6 +8,8 @@ package enum NetworkEvent: Sendable {
     case peerConnectionEnded(NodeID?, LinkFailure)
     /// See `LeaseTiming.conflicts(with:)`.
     case linked(NodeID, hasConflictingTiming: Bool)
+    /// Follows `linked` if the link is plain text, although this server has a secret and prefers encryption.
+    case unencrypted(NodeID, cause: String)
     /// The link to a peer could not be made, or was lost. The next attempt is made after `retryIn`.
     case linkFailed(NodeID, LinkFailure, retryIn: Duration)
     /// The send queue overflowed. `total` counts dropped frames since the link's actor started.
@@ -45,7 +47,7 @@ extension NetworkEvent {
         switch self {
         case .linkFailed(let peer, let failure, _): (peer, failure)
         case .peerConnectionEnded(let peer?, let failure): (peer, failure)
-        case .peerConnectionEnded(nil, _), .listener, .linked, .framesDropped, .addressOverridden: nil
+        case .peerConnectionEnded(nil, _), .listener, .linked, .unencrypted, .framesDropped, .addressOverridden: nil
         }
     }
 }

@@ -13,6 +13,8 @@ import Testing
         try unpackRecording("\(release)/jobs-backup", into: folder.path)
         var options = ActorClusterOptions(directory: folder.path + "/data")
         options.restoreFrom = folder.path + "/backup"
+        // The addresses in this backup are not those of a server of this test.
+        options.isRestoreForced = true
         let system = ActorSystem("repairs", failureOutput: .none)
         do {
             let repairs = try await ActorCluster(options, in: system).durableRepairs

@@ -316,6 +316,8 @@ struct OperatorRecipeTests {
         var options = ActorClusterOptions(directory: root.path + "/new-data")
         options.name = "shop-2"
         options.restoreFrom = backup.path
+        // The addresses in this backup are not those of a server of this test.
+        options.isRestoreForced = true
         let cluster = try await ActorCluster(options, in: ActorSystem("shop", workers: 2, failureOutput: .none))
         try await Order.host(on: cluster, isUpgraded: isUpgraded)
         let key = "\(backupStage)"

@@ -28,7 +28,9 @@ import Testing
     )
     func reasons(reason: ClusterStatus.Refusal.Reason) async throws {
         let secret = reason == .otherCluster ? nil : Self.secret
-        let first = try await start(ActorClusterOptions(secret: secret, directory: "", isNewCluster: true))
+        var founder = ActorClusterOptions(secret: secret, directory: "", isNewCluster: true)
+        if reason == .encryption { founder.encryption = .off }
+        let first = try await start(founder)
         var options = ActorClusterOptions(joiningAs: NodeID(2), secret: secret, directory: "")
         switch reason {
         case .secret: options.secret = Secret("the secret of another test".utf8)
@@ -45,7 +47,7 @@ import Testing
         let inbound = try await refusal(on: second)
         #expect(inbound.reason == reason && !inbound.isByPeer && inbound.isInbound && inbound.address == "127.0.0.1")
         #expect(inbound.server == (reason == .otherCluster ? first.id : nil))
-        #expect(second.status.encryption == options.encryption)
+        #expect(second.status.encryption == (secret == nil ? .off : options.encryption))
         for server in [first, second] { await server.system.shutdown() }
     }
 

@@ -2,7 +2,7 @@
 package struct ActorCensus: Sendable {
     package struct Row: Sendable {
         /// Nil if the actor has none.
-        package private(set) var name: String?
+        package fileprivate(set) var name: String?
         package private(set) var type: Any.Type = Never.self
         /// Unique among its siblings, and the same after a restart. Older siblings have lower ones.
         package private(set) var number: UInt64 = 0
@@ -54,7 +54,7 @@ package struct ActorCensus: Sendable {
     package var rows: [Row]
     package let isTruncated: Bool
     /// What the system's `Recorder` has. `row` is nil if no such actor is running.
-    package let failures: [(streak: RecentFailures.Streak, row: Int?)]
+    package private(set) var failures: [(streak: RecentFailures.Streak, row: Int?)]
 }
 
 extension ActorSystem {
@@ -99,5 +99,20 @@ extension ActorCell {
         row.restarts = UInt32(clamping: sideTable?.starts.restartCount ?? 0)
         row.storedMailbox = Int32(clamping: countWaitingMail())
         return row
+    }
+}
+
+extension ActorCensus {
+    /// Leaves only types and numbers. A name may be a key, and an error may have a value.
+    package mutating func hideNames(andErrors replacement: String) {
+        for index in rows.indices { rows[index].name = nil }
+        failures = failures.map { streak, row in
+            let type = streak.type
+            var hidden = RecentFailures.Streak(path: "\(type)", name: nil, type: type, number: streak.number)
+            hidden.count = streak.count
+            hidden.lastAt = streak.lastAt
+            hidden.error = replacement
+            return (hidden, row)
+        }
     }
 }

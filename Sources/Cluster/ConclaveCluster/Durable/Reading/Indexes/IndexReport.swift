@@ -5,7 +5,7 @@ package struct IndexReport: Codable, Equatable, Sendable {
     package let entries: Int
     package let bytes: Int
     /// Why its queries wait or fail.
-    package let problem: String?
+    package internal(set) var problem: String?
 
     init(_ index: StateIndex) {
         fields = index.definition.paths.map(\.text)

@@ -1,5 +1,4 @@
 import Conclave
-import ConclaveRaft
 import ConclaveSystem
 
 #if canImport(FoundationEssentials)
@@ -29,6 +28,18 @@ package struct AvailableMemory: Equatable {
         if let limitBytes { share = min(share, isLimitShared ? limitBytes / servers : limitBytes) }
         return max(share, MemoryLimit.minimumBytes)
     }
+
+    /// The same for a server in a user's program, which needs more than its limit. A container must have one and a half
+    /// times that limit, plus 256 MiB.
+    package func shareInProgram(ofServers servers: Int) -> Int {
+        let reserveBytes = 256 << 20
+        var usable = self
+        usable.limitBytes = limitBytes.map { ($0 - reserveBytes) / 3 * 2 }
+        return usable.share(ofServers: servers, isLimitShared: false)
+    }
+
+    /// The number of servers assumed on a machine where one joins another.
+    package static let serversAfterJoin = 4
 
     /// Uses one heap per worker, or only one when memory is scarce. Call this before threads start.
     ///
