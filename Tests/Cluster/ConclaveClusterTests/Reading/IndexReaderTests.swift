@@ -87,6 +87,14 @@ private struct StrictPurchase: DurableBehavior {
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
 
+/// Like `StrictPurchase`, with the version of `Purchase`.
+private struct UnsignedPurchase: DurableBehavior {
+    static let kind = "purchase"
+    var name: String?, count = UInt(0)
+
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
 @Suite(.admitted(.computing)) struct IndexReaderTests {
     @Test("the guide's job refunds each booking of a show, and its sum follows", .proves("read-3", "read-8"))
     func guide() throws {
@@ -124,11 +132,16 @@ private struct StrictPurchase: DurableBehavior {
         }
     }
 
-    // The index by `name` lists "b" under its stored value. That by `double` cannot list it.
-    @Test("a reader continues past a state that it cannot decode", .proves("read-9"), arguments: ["name", "double"])
-    func unreadableStates(field: String) throws {
+    @Test("a reader continues past a state that it cannot decode", .proves("read-9"))
+    func unreadableStates() throws {
+        // Only an index of the state's own version lists "b" under its stored value.
+        try skipUnreadable(as: UnsignedPurchase.self, expecting: "a!cd.")
+        try skipUnreadable(as: StrictPurchase.self, expecting: "acd!.")
+    }
+
+    private func skipUnreadable(as type: (some DurableBehavior).Type, expecting expected: String) throws {
         let shop = try PurchaseWorld(servers: 3)
-        let index = try shop.world.cluster(NodeID(2)).index(StrictPurchase.self, by: field)
+        let index = try shop.world.cluster(NodeID(2)).index(type, by: "name")
         try shop.run {
             for (key, count) in zip(["a", "b", "c", "d"], [1, -2, 3, 4]) {
                 try await shop.set(key, Purchase(name: key, count: count))
@@ -149,7 +162,7 @@ private struct StrictPurchase: DurableBehavior {
             for _ in 0..<5 {
                 do { steps += try await matches.next()?.key ?? "." } catch { steps += "!" }
             }
-            #expect(steps == (field == "name" ? "a!cd." : "acd!."))
+            #expect(steps == expected)
         }
     }
 

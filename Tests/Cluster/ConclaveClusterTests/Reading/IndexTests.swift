@@ -32,7 +32,7 @@ private struct NewBill: DurableBehavior {
         let new = try decoder.container(keyedBy: CodingKeys.self)
         customer = try old.decode(String.self, forKey: .name)
         total = Decimal(try old.decode(UInt.self, forKey: .total)) / 100
-        rank = try new.decode(Int.self, forKey: .rank)
+        rank = try new.decodeIfPresent(Int.self, forKey: .rank) ?? 3
         lines = try new.decode([OldBill.Line].self, forKey: .lines)
     }
 
@@ -360,8 +360,9 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
                 }
                 await old.system.shutdown()
                 let new = try await ActorCluster(options, in: ActorSystem("new", workers: 2))
-                let keys = try await new.index(LoudBill.self, by: "name").find("ANN", timeout: patience).keys
-                precondition(keys == ["ann"])
+                let index = try new.index(LoudBill.self, by: "name")
+                let page = try await index.find("ANN", skippingUnreadable: true, timeout: patience)
+                precondition(page.keys == ["ann"] && page.unreadable.keys.sorted() == ["trap"])
             }
         }
     #endif

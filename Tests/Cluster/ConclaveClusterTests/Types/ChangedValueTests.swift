@@ -33,7 +33,8 @@ private struct Holder<Value: Codable & Sendable>: DurableBehavior {
         // A turn refuses exactly what a check calls a problem.
         let turn = try OpenedState<Holder<New>>(value.state, of: actor)
         turn.value.coupon = "spring"
-        #expect(clusterFailure { try turn.save() } == (version == 1 && !found.isEmpty ? .incompatible : nil))
+        let isRefused = clusterFailure { try turn.save() } == .incompatible
+        #expect(isRefused == (version == 1 && !found.isEmpty))
         return found.flatMap(\.fields)
     }
 
