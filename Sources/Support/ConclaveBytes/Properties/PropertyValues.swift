@@ -43,7 +43,8 @@ struct PropertyValues {
 
     private mutating func digestOfParts(of value: Any, depth: Int) -> Int {
         let mirror = Mirror(reflecting: value)
-        let type = type(of: value)
+        // A wrapper may show the mirror of its content.
+        let type = mirror.subjectType
         var hasher = Hasher()
         switch mirror.displayStyle {
         case .set, .dictionary:

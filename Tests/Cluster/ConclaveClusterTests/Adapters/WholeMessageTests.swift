@@ -40,7 +40,7 @@ private struct Filing: DurableBehavior {
     enum CodingKeys: String, CodingKey { case name = "client" }
     enum Message: Codable {
         case set(name: String, email: String, Reply<Done>)
-        case file(NotedSlip), take(NotedSlip, Reply<Done>), forward, remind, print
+        case file(NotedSlip), take(NotedSlip, Reply<Done>), forward, remind, print, cast
     }
     var name = "", email = "", cache = 0
 
@@ -56,9 +56,23 @@ private struct Filing: DurableBehavior {
         case .take(_, let reply): reply()
         case .forward: try turn.send(.file(slip), to: Self.self, key: "b")
         case .remind: try turn.startTimer("remind", after: .seconds(1), send: .file(slip))
+        case .cast: try turn.cast(Register.Enter(isDryRun: true), to: "a")
         case .print: try turn.start(Print(slip: slip))
         }
     }
+}
+
+private struct Register: DurableAgentState {
+    struct Enter: AgentFunction {
+        enum CodingKeys: CodingKey { case name }
+        static let name = "enter"
+        var name = "", isDryRun = false
+
+        func callAsFunction(_ register: inout Register) -> Int { 1 }
+    }
+
+    static let kind = "register"
+    static let functions: [any AgentFunction<Register>.Type] = [Enter.self]
 }
 
 private struct Billing: Behavior {
@@ -103,6 +117,21 @@ private struct Billing: Behavior {
             }
             #expect(error?.reason == .invalid && error?.description.contains("NotedSlip.note") == true)
         }
+    }
+
+    @Test("an agent's function loses no argument", .proves("types-20"))
+    func agents() throws {
+        func encode(_ function: Register.Enter) throws {
+            var bytes: [UInt8] = []
+            try WireFormat.encodeWhole(AgentCall(function), into: &bytes, limit: .max, context: nil)
+        }
+        let function = Register.Enter(isDryRun: true)
+        let remote = #expect(throws: (any Error).self) { try encode(function) }
+        let durable = #expect(throws: (any Error).self) {
+            try TestTurn(Filing(), key: "a", at: Date(timeIntervalSince1970: 0), message: .cast)
+        }
+        #expect([remote, durable].allSatisfy { $0.map { "\($0)" }?.contains("Enter.isDryRun") == true })
+        try encode(Register.Enter(name: "Ann"))
     }
 
     @Test("a message for another server loses no property", .proves("types-20"))
