@@ -1,5 +1,7 @@
 import Conclave
+import ConclaveBytes
 import ConclaveCoding
+import ConclaveText
 import RaftCore
 
 /// An encoded message or value, with the replies inside it.
@@ -32,9 +34,19 @@ final class OutgoingMessage: Encoding, @unchecked Sendable {
         do {
             try WireFormat.encodeWhole(value, into: &bytes, limit: limitBytes, context: self)
         } catch {
+            if let error = error as? LostProperties { log(error, to: server) }
             throw RemoteError(error)
         }
         payload = bytes
+    }
+
+    /// The caller of `send`, or of a reply, never learns of the error.
+    private func log(_ error: LostProperties, to server: NodeID) {
+        let cause = error.description.printable
+        let now = directory.system.clock.steadyNow
+        let level: LogLine.Level = directory.refusalWarnings.withLock { $0.allows(cause, at: now) } ? .warning : .debug
+        let text = "\(directory.id): a value for \(server) is not sent: \(cause)"
+        directory.system.publishAndPrint(LogLine(level, text, event: "cluster", ["node": "\(directory.id)"]))
     }
 
     /// Returns the index that stands for the reply in the payload.

@@ -95,6 +95,7 @@ private struct Billing: Behavior {
     func state() throws {
         let pair = try ServerPair()
         let filings = try pair.home.host(Filing.self)
+        let log = AgentLog(pair.home.system)
         try pair.simulation.run {
             _ = try await filings.ask("a", timeout: .seconds(30)) { .set(name: "Ann", email: "", $0) }
             // The second turn changes no stored byte.
@@ -105,8 +106,11 @@ private struct Billing: Behavior {
             }
             let refusal = await text { try await filings.ask("a") { .take(NotedSlip(note: "urgent"), $0) } }
             #expect(refusal.contains("NotedSlip.note"))
+            filings.send(.to("a", .file(NotedSlip(note: "urgent"))))
             #expect(try await pair.home.durableActors.actor("a", of: "filing").stateJSON == #"{"client":"Ann"}"#)
         }
+        try pair.simulation.advance(by: .seconds(1))
+        #expect(log.levels(of: "NotedSlip.note") == [.warning])
     }
 
     @Test("a turn's sends, timers and jobs lose no property", .proves("types-20"))
@@ -139,12 +143,15 @@ private struct Billing: Behavior {
         let pair = try ServerPair()
         _ = try pair.home.singleton("billing") { _ in Billing() }
         let billing = try pair.away.singleton("billing", of: Billing.Message.self)
+        let log = AgentLog(pair.away.system)
         try pair.simulation.run {
             #expect(await text { try await billing.ask { .file(NotedSlip(cents: 1), $0) } } == "100")
-            #expect(await text { try await billing.ask { .file(NotedSlip(note: "a"), $0) } }.contains("NotedSlip.note"))
+            #expect((try? await billing.ask { .file(NotedSlip(note: "a"), $0) }) == nil)
             // The mark of its optional makes the receiver decode this message twice.
             #expect(await text { try await billing.ask { .pair(1, 2, $0) } } == "100")
         }
+        try pair.simulation.advance(by: .seconds(1))
+        #expect(log.levels(of: "NotedSlip.note") == [.warning])
     }
 
     @Test("a singleton and a named actor refuse a set field that they would ignore", .proves("remote-14"))

@@ -21,7 +21,10 @@ struct DurableFront<Actor: DurableBehavior>: Behavior, Sendable {
     func admit(_ message: inout Message) throws {
         try message.reserve { key, message in
             do { return try admission.acceptSend(message, for: key, of: kind, in: share) } catch {
-                refuse(message, for: key, error)
+                let isReported = refuse(message, for: key, error)
+                if !isReported, (error as? ClusterError)?.reason == .invalid {
+                    registry.failedCasts.logInvalidSend(key: key, of: kind, error)
+                }
                 throw error
             }
         }
@@ -68,11 +71,16 @@ struct DurableFront<Actor: DurableBehavior>: Behavior, Sendable {
         AskError.undeliverable(error).failAsks { refused = nil }
     }
 
-    private func refuse(_ message: Actor.Message, for key: String, _ error: any Error) {
-        _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: ReplyRefuser(error))
+    /// Returns whether an asker or the log has the error.
+    @discardableResult
+    private func refuse(_ message: Actor.Message, for key: String, _ error: any Error) -> Bool {
+        let refuser = ReplyRefuser(error)
+        _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: refuser)
         registry.options.hooks?.observer?.callEnds(key: key, isAsk: false, failure: error)
         local.recordDeadLetter(for: kind.text, of: Actor.Message.self, error)
-        if (message as? any AnyDurableAgentCall)?.isCast == true { registry.failedCasts.log(key: key, of: kind, error) }
+        let isCast = (message as? any AnyDurableAgentCall)?.isCast == true
+        if isCast { registry.failedCasts.log(key: key, of: kind, error) }
+        return isCast || refuser.hasFoundReply
     }
 
     private func makePendingCall(
@@ -121,11 +129,13 @@ extension CapacityTicket {
 private final class ReplyRefuser: ReplyWriter, ReferenceSkipper {
     static let limitBytes = 64 << 20
 
+    private(set) var hasFoundReply = false
     private let error: any Error
 
     init(_ error: any Error) { self.error = error }
 
     func index<Value: Codable>(of reply: Reply<Value>) -> Int {
+        hasFoundReply = true
         if reply.isAwaited { reply(throwing: error) }
         return 0
     }
