@@ -77,7 +77,8 @@ private struct FirstWins: DurableBehavior {
     )
     func waitingOutcomes(keepsJobs: Bool, inboxLimit: Int) throws {
         let simulation = Simulation(seed: 1)
-        let servers = try SimulatedActorCluster(simulation, options: { $0.durable.inboxLimit = inboxLimit }) {
+        let servers = try SimulatedActorCluster(simulation, servers: 3, options: { $0.durable.inboxLimit = inboxLimit })
+        {
             try $0.run(FirstWins.job) { number, _ in number }
             return try $0.host(FirstWins.self)
         }

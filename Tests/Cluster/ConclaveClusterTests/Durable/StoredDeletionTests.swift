@@ -64,7 +64,7 @@ import Testing
     @Test("the format begins only when all members have it, and turns run meanwhile")
     func absentMember() throws {
         let simulation = Simulation(seed: 1)
-        let servers = try SimulatedActorCluster(simulation) { try $0.host(Journal.self) }
+        let servers = try SimulatedActorCluster(simulation, servers: 3) { try $0.host(Journal.self) }
         servers.kill(NodeID(3))
         try simulation.advance(by: .seconds(10))
         let journals = try #require(servers.program(on: NodeID(1)))
