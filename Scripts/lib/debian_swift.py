@@ -54,11 +54,14 @@ def find_mirror() -> str:
     return mirrors[0]
 
 
-def download(apt: Path) -> None:
-    """Uses its own lists and cache, so the machine's apt does not learn of Debian unstable."""
+def download(apt: Path, what: str, packages: list[str], lone_packages: list[str]) -> None:
+    """Puts `packages` with their dependencies into apt/cache/archives, and `lone_packages` into apt/lone.
+
+    Uses its own lists and cache, so the machine's apt does not learn of Debian unstable.
+    """
     write(apt / "sources.list", f"deb [signed-by={KEYRING}] {find_mirror()} {SUITE} main\n")
-    say(f"downloading Debian's Swift to {apt.parent}")
-    for name in ["lists/partial", "cache/archives/partial", "empty", "arm"]:
+    say(f"downloading {what} to {apt.parent}")
+    for name in ["lists/partial", "cache/archives/partial", "empty", "lone"]:
         (apt / name).mkdir(parents=True, exist_ok=True)
     write(apt / "status", "")
     write(apt / "conf", f"""
@@ -70,10 +73,10 @@ def download(apt: Path) -> None:
         APT::Architectures {{ "amd64"; "arm64"; }};
     """)
     for words in [["update", "--error-on=any"],
-                  ["install", "--yes", "--download-only", "--no-install-recommends", *PACKAGES],
-                  ["download", *ARM_PACKAGES]]:
-        if subprocess.run(["apt-get", "-qq", "-c", apt / "conf", *words], cwd=apt / "arm").returncode:
-            raise Missing(f"cannot download Debian's Swift, because apt-get {words[0]} failed")
+                  ["install", "--yes", "--download-only", "--no-install-recommends", *packages],
+                  ["download", *lone_packages]]:
+        if subprocess.run(["apt-get", "-qq", "-c", apt / "conf", *words], cwd=apt / "lone").returncode:
+            raise Missing(f"cannot download {what}, because apt-get {words[0]} failed")
 
 
 def unpack(archives: Path, folder: Path) -> None:
@@ -103,9 +106,9 @@ class DebianSwift:
                 write(system / "usr/libexec/swift/lib/swift/linux/lib_Testing_Foundation.a", "!<arch>\n")
 
     def _install(self, apt: Path) -> None:
-        download(apt)
+        download(apt, "Debian's Swift", PACKAGES, ARM_PACKAGES)
         unpack(apt / "cache/archives", self.root)
-        unpack(apt / "arm", self.root / "arm")
+        unpack(apt / "lone", self.root / "arm")
         if not (self.root / "arm/lib").exists():
             (self.root / "arm/lib").symlink_to("usr/lib")
         write(self.root / "etc/passwd", "root:x:0:0::/root:/bin/bash\n")

@@ -138,6 +138,10 @@ class CheckTests(unittest.TestCase):
         self.assertIn("comparison with OTP", self.check("--only", "long", "--list"))
         self.assertNotIn("comparison with OTP", self.check("--list") + self.check("--only", "benchmarks", "--list"))
 
+    def test_only_a_full_run_downloads_the_real_clients(self) -> None:
+        self.assertIn("real clients", self.check("--full", "--list"))
+        self.assertNotIn("real clients", self.check("--list"))
+
     def test_keep_going_names_all_failures_and_pending_repeats_them(self) -> None:
         for step in ("links", "smoke"):
             self.fake(step, "false")
