@@ -70,13 +70,15 @@ package struct TextLines {
     private var start = 0
     private var searched = 0
     private var isAfterReturn = false
+    /// The quotes of the line up to `searched`. Only with `hasBinaryValues`.
+    private var quotes = Quotes()
     private var lineCount = 0
     private var byteCount = 0
     private var isComplete = false
     /// Why the input cannot be read beyond `decoded`.
     private var problem: String?
 
-    /// With `hasBinaryValues`, only LF ends a line, and only the first word of a line must be text.
+    /// With `hasBinaryValues`, a CR between quotes belongs to its line, and only the first word of a line must be text.
     package init(_ limits: TextLimits, hasBinaryValues: Bool = false) {
         self.limits = limits
         self.hasBinaryValues = hasBinaryValues
@@ -117,8 +119,7 @@ package struct TextLines {
                 start += 1
             }
         }
-        let other = hasBinaryValues ? UInt8(ascii: "\n") : UInt8(ascii: "\r")
-        let found = decoded[searched...].firstIndex { $0 == UInt8(ascii: "\n") || $0 == other }
+        let found = findLineEnd()
         let end = found ?? decoded.count
         searched = end
         guard end - start <= limits.lineBytes else {
@@ -140,6 +141,18 @@ package struct TextLines {
         searched = start
         lineCount += 1
         return TextLine(number: lineCount, bytes: bytes)
+    }
+
+    private mutating func findLineEnd() -> Int? {
+        for index in searched..<decoded.count {
+            let byte = decoded[index]
+            if byte == UInt8(ascii: "\n") || (byte == UInt8(ascii: "\r") && quotes.open == nil) {
+                quotes = Quotes()
+                return index
+            }
+            if hasBinaryValues { quotes.follow(byte) }
+        }
+        return nil
     }
 
     private func error(_ problem: String) -> TextError { TextError(line: lineCount + 1, problem) }
@@ -166,5 +179,23 @@ package struct TextLines {
             decoded.append($0)
         }
         if hasError || (isComplete && !raw.isEmpty) { problem = Self.notText }
+    }
+}
+
+/// Follows the quotes of a command, by the rules of `CommandWords`.
+private struct Quotes {
+    /// The quote that is not closed yet.
+    private(set) var open: UInt8?
+    private var isAfterBackslash = false
+
+    mutating func follow(_ byte: UInt8) {
+        guard let quote = open else {
+            if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "'") { open = byte }
+            return
+        }
+        if byte == quote, !isAfterBackslash { open = nil }
+        // Only between double quotes does a backslash escape another.
+        let isEscaped = isAfterBackslash && quote == UInt8(ascii: "\"")
+        isAfterBackslash = byte == UInt8(ascii: "\\") && !isEscaped
     }
 }

@@ -102,7 +102,7 @@ struct ClientTests {
         "the exit code tells whether a command may have been applied",
         arguments: [
             ("+OK", ExitCode.success), ("-ERR no", .errorReply), ("-TIMEOUT no answer", .unknownOutcome),
-            ("-UNKNOWN the server stopped", .unknownOutcome),
+            ("-UNKNOWN the server stopped", .unknownOutcome), ("-NOAUTH Conclave runs no scripts", .errorReply),
         ]
     )
     func exitCode(reply: String, code: ExitCode) async throws {
@@ -151,6 +151,24 @@ struct ClientTests {
             }
             let complete = try run(script: "MULTI;INCR a;DISCARD;MULTI;INCR a;EXEC;INCR a", options)
             #expect(complete.code == .success && complete.last == .integer(2))
+        }
+    }
+
+    @Test("a script with CR line ends runs line by line, and stops at an open quote")
+    func returns() async throws {
+        try await withServer(resp3: false) { options in
+            let read = try run(script: "MSET a 1 b 2\rDEL a\rEXISTS a b\r", options)
+            #expect(read.code == .success && read.last == .integer(1))
+            #expect(try run(script: "GET o'neil\rMULTI\rGET 'a\rDEL b\rDISCARD\r", options).code == .errorReply)
+            #expect(try run(script: "GET o'neil\r;EXISTS b\r;", options).last == .integer(1))
+        }
+    }
+
+    @Test("a script continues after the server has refused EVAL")
+    func refusedEval() async throws {
+        try await withServer(resp3: true) { options in
+            let result = try run(script: "EVAL x 0;INCR a", options)
+            #expect(result.code == .errorReply && result.last == .integer(1))
         }
     }
 

@@ -73,11 +73,35 @@ struct TextLinesTests {
             reader.append(bytes[...])
             return try reader.next().map { Array($0.bytes) }
         }
-        let command = Array(" SET k ".utf8) + [0xFF, 0, 13, 0xE9]
+        let command = Array(" SET k ".utf8) + [0x22, 0xFF, 0, 13, 0xE9, 0x22]
         #expect(try first(command + [10]) == command && first([10]) == [])
         for bytes in SavedText.refusedForms(of: "SET k é\n") where bytes.contains(0) {
             #expect(throws: TextError.self) { try first(bytes) }
         }
+    }
+
+    private func commands(_ bytes: [UInt8], chunk: Int) throws -> [String] {
+        var reader = TextLines(.faults, hasBinaryValues: true)
+        var found: [String] = []
+        for start in stride(from: 0, to: bytes.count + chunk, by: chunk) {
+            if start < bytes.count { reader.append(bytes[start...].prefix(chunk)) } else { reader.finish() }
+            while let line = try reader.next() { if !line.isBlank { found.append(line.text) } }
+        }
+        return found
+    }
+
+    @Test("a client's script has the same commands with every encoding and line end", arguments: [1, 3, 100])
+    func scriptForms(chunk: Int) throws {
+        let lines = ["DEL a", #"SET "b'\\" 'c"\''"#, #"SET "d\"" 'e\\''"#, "GET f"]
+        for (name, bytes) in SavedText.forms(of: lines.joined(separator: "\n")) {
+            #expect(try commands(bytes, chunk: chunk) == lines, "\(name)")
+        }
+    }
+
+    @Test("in a client's script, a CR between quotes belongs to the value", arguments: [1, 100])
+    func quotedReturn(chunk: Int) throws {
+        let lines = ["SET a \"1\rDEL b\r\"", "SET a '\\'\r'", "GET a"]
+        #expect(try commands(Array(lines.joined(separator: "\r").utf8), chunk: chunk) == lines)
     }
 
     @Test("a file that is compressed, cut or too large is refused with the cause")

@@ -89,6 +89,10 @@ struct CommandSession: ~Copyable {
                 let outcome = "Its transaction is not applied, and no later line was sent"
                 throw CommandFailure(code: code, message: "\(fault)\n\(outcome)")
             }
+            // The open quote may have joined several lines, and one of them may begin a transaction.
+            if words == nil, line.bytes.dropLast().contains(UInt8(ascii: "\r")) {
+                throw CommandFailure(code: code, message: "\(fault)\nNo later line was sent")
+            }
             StandardStreams.writeError("conclave: \(fault)\n")
         }
         guard isInTransaction else { return code }
