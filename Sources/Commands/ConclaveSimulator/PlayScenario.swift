@@ -4,7 +4,7 @@ import ConclaveSimulation
 import ConclaveText
 
 /// Runs a scenario from a file. If it fails, writes a trace and a timeline next to the file.
-/// - Returns: `success` if the run does not fail, else the exit code of its failure.
+/// - Returns: the exit code of the failure. Otherwise `success`, or `unknownOutcome` if the verdict is undecided.
 package func playScenario(_ file: String, tellsStory: Bool = false) throws -> ExitCode {
     let input = InputFile(file)
     let scenario = try input.parse(.faults, ClusterScenario.init)
@@ -24,11 +24,16 @@ package func playScenario(_ file: String, tellsStory: Bool = false) throws -> Ex
         failure: failure
     )
     let isWritten = writeReports(report.files, input: input)
-    var verdict = SimulationVerdict(hasPlan: true)
-    if let held { verdict.add(held) }
-    StandardStreams.writeOutput((held?.storyText ?? "") + report.text + verdict.skips)
+    // A failure may need no fault, and operators choose their own. So a scenario may list none.
+    let hasFaults = !scenario.plan.steps.allSatisfy(\.fault.isHarmless)
+    var verdict = SimulationVerdict(plan: hasFaults ? scenario.plan : nil, runs: 1)
+    StandardStreams.writeOutput((held?.storyText ?? "") + report.text)
+    if let held {
+        verdict.add(held)
+        StandardStreams.writeOutput(verdict.heading + verdict.skips)
+    }
     guard isWritten else { return .ioError }
-    return failure.map { ExitCode($0.kind) } ?? .success
+    return failure.map { ExitCode($0.kind) } ?? verdict.exitCode
 }
 
 struct PlayReport {

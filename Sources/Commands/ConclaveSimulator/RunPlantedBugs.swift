@@ -9,7 +9,7 @@ import Synchronization
 /// checker caught it, and the length of its scenario. Writes each scenario to a file when it is found.
 /// - Parameter directory: for the scenarios. The bugs of an actor cluster get none.
 /// - Returns: `success` if all bugs are caught within their bounds and have short scenarios that reproduce them. After
-///   Ctrl-C, only the finished bugs count. `ioError` if a scenario cannot be written, else `violation`.
+///   Ctrl-C, `unknownOutcome` instead. `ioError` if a scenario cannot be written, else `violation`.
 package func runPlantedBugs(of workload: WorkloadKind, scenarios directory: String) async throws -> ExitCode {
     let folder = workload.isActorCluster ? nil : try ScenarioFolder(directory)
     let command = "conclave sim --planted" + (workload.isActorCluster ? " --workload \(workload)" : "")
@@ -131,7 +131,7 @@ private struct PlantedRecord {
             StandardStreams.writeError("conclave: \(failure.message)\n")
             return failure.code
         }
-        if wanting.isEmpty { return .success }
+        if wanting.isEmpty { return isStopped ? .unknownOutcome : .success }
         StandardStreams.writeError(
             "conclave: not caught within their bounds, or without a short scenario: \(wanting.joined(separator: ", "))\n"
         )

@@ -8,8 +8,8 @@ import Foundation
 import Synchronization
 
 /// Runs seeds of a simulated cluster on all cores, until all are done, one has failed, or the user presses Ctrl-C.
-/// - Returns: `success`, or for the first failed seed `violation`, `noProgress`, or `software` if the simulation itself
-///   failed.
+/// - Returns: for the first failed seed `violation`, `noProgress`, or `software` if the simulation itself failed.
+///   Otherwise `success`, or `unknownOutcome` if the verdict is undecided.
 package func runSimulation(_ options: SimulateOptions) async throws -> ExitCode {
     let plan = try options.plan.map { try readPlan($0, options) }
     let stop = StopFlag()
@@ -26,7 +26,8 @@ package func runSimulation(_ options: SimulateOptions) async throws -> ExitCode 
             found.yield(.done)
         }
     }
-    let failure = await judge(results, workers, seeds, SimulationVerdict(hasPlan: plan != nil))
+    var verdict = SimulationVerdict(plan: plan, runs: options.runs)
+    guard let failure = await judge(results, workers, seeds, &verdict) else { return verdict.exitCode }
     // Shrink on a separate thread. With one processor, blocking this task's thread would prevent handling Ctrl-C.
     return await withCheckedContinuation { continuation in
         DispatchQueue(label: "conclave.shrinking").async {
@@ -91,11 +92,13 @@ private func runOptions(_ options: SimulateOptions, _ plan: FaultPlan?, seed: UI
 }
 
 /// Prints the progress until all workers are done, and then the verdict. Returns the first failure.
-private func judge(_ results: AsyncStream<SeedResult>, _ workers: Int, _ seeds: SeedRange, _ verdict: SimulationVerdict)
-    async -> RaftRunFailure?
-{
+private func judge(
+    _ results: AsyncStream<SeedResult>,
+    _ workers: Int,
+    _ seeds: SeedRange,
+    _ verdict: inout SimulationVerdict
+) async -> RaftRunFailure? {
     var tally = SimulationTally()
-    var verdict = verdict
     var story = ""
     var working = workers
     var failure: RaftRunFailure?
@@ -125,12 +128,11 @@ private func judge(_ results: AsyncStream<SeedResult>, _ workers: Int, _ seeds: 
 }
 
 private func report(
-    _ failure: RaftRunFailure?,
+    _ failure: RaftRunFailure,
     _ options: SimulateOptions,
     _ plan: FaultPlan?,
     _ stop: StopFlag
 ) -> ExitCode {
-    guard let failure else { return .success }
     StandardStreams.writeOutput("\nseed \(failure.seed) failed: \(failure.violation)\n")
     stop.lower()
     let replay = options.replay(failure.seed)

@@ -1,13 +1,16 @@
+import ConclaveProgram
 import ConclaveSimulation
 
-/// Says what the seeds that passed have tested, and which faults of a plan did not take place.
+/// Says what the seeds that passed have tested, and which faults of a plan did not take place. They pass only
+/// if they have tested what the user asked for.
 ///
 /// Scripts add up each number that precedes a word of `SimulationTally.line`. So here the numbers follow their words.
 struct SimulationVerdict {
     /// Further skipped or late faults are only counted.
     private static let lineLimit = 20
 
-    private let hasPlan: Bool
+    private let plan: FaultPlan?
+    private let wantedRuns: Int?
     private var runs = 0
     private var calls = 0
     private var answered = 0
@@ -20,8 +23,18 @@ struct SimulationVerdict {
     private var skipped: [SkippedFault: Int] = [:]
     private var lateSteps: Set<FaultPlan.Step> = []
 
-    /// - Parameter hasPlan: whether the user has chosen the faults.
-    init(hasPlan: Bool) { self.hasPlan = hasPlan }
+    /// - Parameters:
+    ///   - plan: nil unless the user has chosen the faults.
+    ///   - runs: the number of seeds that must finish. Nil if the user ends the run.
+    init(plan: FaultPlan?, runs: Int?) {
+        self.plan = plan
+        wantedRuns = runs
+    }
+
+    private var hasPlan: Bool { plan != nil }
+
+    /// The exit code of a run without a failure.
+    var exitCode: ExitCode { shortfalls.isEmpty ? .success : .unknownOutcome }
 
     mutating func add(_ report: RaftRunReport) {
         runs += 1
@@ -37,8 +50,8 @@ struct SimulationVerdict {
 
     /// The verdict's text for a run without a failure.
     var text: String {
-        guard runs > 0 else { return "verdict: UNDECIDED\n  ?     no seed was finished\n" }
-        var text = "verdict: PASSED" + (caveats.isEmpty ? "" : ", but " + caveats.joined(separator: ", and ")) + "\n"
+        guard runs > 0 else { return heading }
+        var text = heading
         text += "  ok    Raft's invariants and the workload's checks held, and the cluster worked after the repair\n"
         let answers = "; answered: \(grouped(answered))"
         text +=
@@ -54,12 +67,20 @@ struct SimulationVerdict {
         return text + skips
     }
 
-    private var caveats: [String] {
-        var caveats: [String] = []
-        if !skipped.isEmpty { caveats.append("not all of the plan took place") }
-        if !lateSteps.isEmpty { caveats.append("the clients stopped before the plan ended") }
-        if silentRuns == runs { caveats.append("no operation was answered before the last repair") }
-        return caveats
+    /// The verdict, and a line for each reason why it is undecided.
+    var heading: String {
+        "verdict: \(shortfalls.isEmpty ? "PASSED" : "UNDECIDED")\n" + shortfalls.map { "  ?     \($0)\n" }.joined()
+    }
+
+    private var shortfalls: [String] {
+        guard runs > 0 else { return ["no seed was finished"] }
+        var found: [String] = []
+        if let wantedRuns, runs < wantedRuns { found.append("the run was interrupted") }
+        if let plan, plan.steps.allSatisfy(\.fault.isHarmless) { found.append("the plan has no fault") }
+        if !skipped.isEmpty { found.append("not all of the plan took place") }
+        if !lateSteps.isEmpty { found.append("the clients stopped before the plan ended") }
+        if silentRuns == runs { found.append("no operation was answered before the last repair") }
+        return found
     }
 
     /// One line for each skipped or late fault of a plan, or else their number.

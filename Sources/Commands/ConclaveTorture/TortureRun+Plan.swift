@@ -33,6 +33,14 @@ extension TortureRun {
         try recover(clients)
     }
 
+    /// Why a run has not tested what it was asked to. Nil if it has.
+    static func shortfall(of written: [PlanLine]?, skipped: [String], isInterrupted: Bool) -> Finding? {
+        if isInterrupted { return Finding(.undecided, "the run was interrupted") }
+        if !skipped.isEmpty { return Finding(.undecided, "not all of the plan took place; correct the lines below") }
+        guard let written, written.allSatisfy(\.fault.isHarmless) else { return nil }
+        return Finding(.undecided, "the plan has no fault. For a run without faults, pass --faults none")
+    }
+
     func wait(until time: Duration, _ clients: TortureClients) throws {
         while true {
             if isIntact, wrongClock == nil, replacements.isEmpty { clients.faultEnded() }

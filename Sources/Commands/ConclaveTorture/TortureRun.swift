@@ -115,7 +115,11 @@ final class TortureRun {
                 try follow(TorturePlan(options, seed: seed), clients)
             }
             try wait(until: end, clients)
-            recordEvent(interrupts.first.isUp ? "interrupted; final checks" : "final checks")
+            let isInterrupted = interrupts.first.isUp
+            recordEvent(isInterrupted ? "interrupted; final checks" : "final checks")
+            if let finding = Self.shortfall(of: written, skipped: skipped, isInterrupted: isInterrupted) {
+                findings.append(finding)
+            }
         }
         clients.finish()
         if isHealthy {

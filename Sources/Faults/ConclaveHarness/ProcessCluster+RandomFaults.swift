@@ -17,7 +17,8 @@ extension ProcessCluster {
     /// If the servers report their roles, the run fails unless they have a leader after the last repair.
     ///
     /// The seed repeats the faults, but not the timing of the processes. The time for starts and stops is added to
-    /// `duration`, so wait for ``isInjectingFaults``. Faults that are left when the test ends are skipped.
+    /// `duration`, so wait for ``isInjectingFaults``. Faults that are left when the test ends are skipped. If no fault
+    /// has happened by then, the run fails.
     ///
     /// - Parameter duration: more than a day counts as a day.
     public func injectFaults(for duration: Duration) {
@@ -29,6 +30,7 @@ extension ProcessCluster {
                 faultLength: options.faultLength?.asFaultLength,
                 using: &state.random
             )
+            state.hasCalledForRandomFaults = true
             state.runningInjections += 1
             state.injections.append(Task { await self.follow(plan) })
         }
@@ -41,6 +43,13 @@ extension ProcessCluster {
         let tasks = state.withLock { exchange(&$0.injections, with: []) }
         for task in tasks { task.cancel() }
         for task in tasks { await task.value }
+    }
+
+    /// A test of faults that has met none must not pass.
+    func checkFaultsAtEnd() throws(ProcessClusterError) {
+        guard state.withLock({ $0.hasCalledForRandomFaults && $0.faultCounts.isEmpty }) else { return }
+        let advice = "Keep working while `isInjectingFaults` is true, or give `injectFaults` more time"
+        throw ProcessClusterError(.invalid, "the run is undecided, because it ended before any fault. \(advice)")
     }
 
     /// The test may have ended before its random faults, or may have disturbed the election after them.

@@ -87,6 +87,7 @@ public final class ProcessCluster: Sendable {
         var injections: [Task<Void, Never>] = []
         var runningInjections = 0
         var hasHadFault = false
+        var hasCalledForRandomFaults = false
         /// How often each fault has happened, by its first word.
         var faultCounts: [String: Int] = [:]
         /// Whether the cluster has yet to show a leader after random faults.
@@ -137,6 +138,7 @@ public final class ProcessCluster: Sendable {
             let value = try await body(cluster)
             await cluster.endInjections()
             cluster.log.add("the test ends")
+            try cluster.checkFaultsAtEnd()
             try await cluster.checkRecoveryAtEnd()
             try await cluster.checkRoutesAtEnd()
             try await cluster.checkPostponedStartsAtEnd()

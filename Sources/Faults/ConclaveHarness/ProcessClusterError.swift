@@ -12,7 +12,8 @@ public struct ProcessClusterError: Error, Sendable, CustomStringConvertible {
         case bypassed
         /// A wait took longer than ``ProcessCluster/Options/patience``.
         case timedOut
-        /// The call names a fault or a server that does not exist, or the run has ended.
+        /// The call names a fault or a server that does not exist, or the run has ended. Or the run ended before
+        /// any fault, although it called for random ones.
         case invalid
         /// The server did not get the request, or has refused it. It has had no effect.
         case notSent

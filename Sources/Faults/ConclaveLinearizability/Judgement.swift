@@ -8,6 +8,7 @@ package struct Judgement: Sendable {
     package private(set) var violation: String?
     /// The first key for which the search reached a limit.
     package private(set) var undecidedKey: String?
+    package private(set) var evidence = HistoryEvidence()
     /// Shows the first violation. Without one, shows the key with the most unknown outcomes.
     package var timeline: TimelinePage? { shown?.draw() }
 
@@ -49,6 +50,7 @@ package struct Judgement: Sendable {
             case .failed: failed += 1
             }
         }
+        evidence.add(HistoryEvidence(history, checker.model))
         let (checks, count) = KeyCheck.split(history, checker)
         keys += count
         if violation == nil { queue.add(checks) }
@@ -75,6 +77,7 @@ package struct Judgement: Sendable {
         answered += other.answered
         unknown += other.unknown
         failed += other.failed
+        evidence.add(other.evidence)
         violation = violation ?? other.violation
         undecidedKey = undecidedKey ?? other.undecidedKey
         if let shown = other.shown { show(interest: shown.interest, shown.draw) }

@@ -39,11 +39,9 @@ public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
 
     /// Checks a history. A long check uses all processor cores.
     ///
-    /// A history without any answer tests nothing, so it is `undecided`. ``report(on:)`` also says what was tested.
+    /// A history that tests nothing is `undecided`. It needs an answered read after an answered write, or an answer
+    /// that shows the effect of another call. ``report(on:)`` also says what was tested.
     public func check(_ history: History<Model>) -> LinearizabilityVerdict<Model> {
-        guard history.operations.contains(where: { $0.returned != nil }) else {
-            return .undecided(keys: Set(history.operations.map { ExactText($0.key) }).sorted().map(\.text))
-        }
         var queue = KeyQueue()
         queue.add(KeyCheck.split(history, self).checks)
         var undecided: [ExactText] = []
@@ -54,18 +52,21 @@ public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
             case .interrupted, .outOfMemory: undecided.append(ExactText(check.key))
             }
         }
+        guard HistoryEvidence(history, model).isSufficient else {
+            return .undecided(keys: Set(history.operations.map { ExactText($0.key) }).sorted().map(\.text))
+        }
         return undecided.isEmpty ? .linearizable : .undecided(keys: undecided.sorted().map(\.text))
     }
 }
 
 /// The result of a check.
 public enum LinearizabilityVerdict<Model: SequentialModel>: Sendable {
-    /// There is at least one answer, and an order that explains every answer.
+    /// The answers test what the writes did, and an order explains every answer.
     case linearizable
     /// There is no such order. The check ends at the first key that it finds to fail, and tries short keys first.
     case violation(LinearizabilityViolation<Model>)
-    /// The search for these keys reached a limit, and no other key failed. Or no call was answered, and these are all
-    /// keys. Treat this as a failure.
+    /// The search for these keys reached a limit, and no other key failed. Or the history tests nothing, and these are
+    /// all keys. Treat this as a failure.
     case undecided(keys: [String])
 
     /// True for `linearizable` only.

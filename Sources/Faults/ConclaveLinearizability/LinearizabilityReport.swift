@@ -16,9 +16,11 @@ public struct LinearizabilityReport<Model: SequentialModel>: Sendable, CustomStr
     public let keyCount: Int
     /// The keys on which no call was answered, sorted. The verdict says nothing about them.
     public let untestedKeys: [String]
+    private let hasEvidence: Bool
 
-    fileprivate init(_ verdict: LinearizabilityVerdict<Model>, _ history: History<Model>) {
+    fileprivate init(_ verdict: LinearizabilityVerdict<Model>, _ history: History<Model>, _ model: Model) {
         self.verdict = verdict
+        hasEvidence = HistoryEvidence(history, model).isSufficient
         let keys = Set(history.operations.lazy.map { ExactText($0.key) })
         let tested = history.operations.lazy.filter { $0.returned != nil }.map { ExactText($0.key) }
         keyCount = keys.count
@@ -39,6 +41,7 @@ public struct LinearizabilityReport<Model: SequentialModel>: Sendable, CustomStr
             case .linearizable: "linearizable\n"
             case .violation(let violation): "\(violation)"
             case .undecided where answered == 0: "undecided: no operation was answered\n"
+            case .undecided where !hasEvidence: "undecided: \(HistoryEvidence.lack)\n"
             case .undecided(let keys): "undecided: the search reached its limit for \(list(keys))\n"
             }
         return finding + "operations: \(answered) answered, \(failed) without effect, \(unknown) with unknown outcome; "
@@ -55,7 +58,7 @@ extension LinearizabilityChecker {
     /// print(LinearizabilityChecker(model).report(on: history))
     /// ```
     public func report(on history: History<Model>) -> LinearizabilityReport<Model> {
-        LinearizabilityReport(check(history), history)
+        LinearizabilityReport(check(history), history, model)
     }
 }
 
@@ -67,7 +70,7 @@ extension LinearizabilityVerdict: CustomStringConvertible {
         case .violation(let violation): "\(violation)"
         case .undecided([]): "the history is undecided, because it has no operation"
         case .undecided(let keys):
-            "the history of \(list(keys)) is undecided: no operation was answered, or the search reached its limit"
+            "the history of \(list(keys)) is undecided: no answer tests a write, or the search reached its limit"
         }
     }
 }

@@ -16,15 +16,15 @@ import Testing
     }
 
     @Test(
-        "a pass names each skipped fault, and its story changes no step",
+        "a plan with a skipped fault is undecided, and its story changes no step",
         arguments: [WorkloadKind.register, .actors]
     )
     func skips(workload: WorkloadKind) throws {
         let plan = "1000 ms restart 1\n1100 ms kill 2\n1200 ms kill 2\n1300 ms rot 3\n1400 ms rot 1\n1500 ms repair"
         let report = try run(plan, workload, tellsStory: true)
-        var verdict = SimulationVerdict(hasPlan: true)
+        var verdict = SimulationVerdict(plan: try FaultPlan(text: plan), runs: 1)
         verdict.add(report)
-        #expect(verdict.text.hasPrefix("verdict: PASSED, but not all of the plan took place"))
+        #expect(verdict.text.hasPrefix("verdict: UNDECIDED\n  ?     not all of the plan took place"))
         #expect(verdict.text.contains("skipped '1000 ms restart 1': server-1 is running"))
         #expect(verdict.text.contains("skipped '1200 ms kill 2': server-2 is down"))
         #expect(verdict.text.contains("ms rot ") && !verdict.text.contains("1100 ms"))
@@ -36,7 +36,7 @@ import Testing
     }
 
     private func verdict(on plan: String, _ workload: WorkloadKind = .register) throws -> String {
-        var verdict = SimulationVerdict(hasPlan: true)
+        var verdict = SimulationVerdict(plan: try FaultPlan(text: plan), runs: 1)
         verdict.add(try run(plan, workload, tellsStory: false))
         return verdict.text
     }
@@ -76,17 +76,17 @@ import Testing
         #expect(try RaftSimulation.run(seed: 1, options).virtualTime > .seconds(9))
     }
 
-    @Test("a pass without an answered operation says so", arguments: [WorkloadKind.register, .store])
+    @Test("a run without an answered operation is undecided", arguments: [WorkloadKind.register, .store])
     func noAnswer(workload: WorkloadKind) throws {
         let text = try verdict(on: "0 s kill 1\n0 s kill 2\n0 s kill 3", workload)
-        #expect(text.hasPrefix("verdict: PASSED, but no operation was answered before the last repair\n"))
+        #expect(text.hasPrefix("verdict: UNDECIDED\n  ?     no operation was answered before the last repair\n"))
         #expect(text.contains("?     seeds: 1;"))
     }
 
     @Test("operations that only begin before the last repair are no answers")
     func unansweredOperations() throws {
         let text = try verdict(on: "0 s pause 1 10 s\n0 s pause 2 10 s\n0 s pause 3 10 s", .durable)
-        #expect(text.hasPrefix("verdict: PASSED, but no operation was answered before the last repair\n"))
+        #expect(text.hasPrefix("verdict: UNDECIDED\n  ?     no operation was answered before the last repair\n"))
         #expect(text.contains(/operations: [1-9]\d*; answered/))
     }
 
@@ -98,11 +98,11 @@ import Testing
         #expect(report.hasServedClients && report.answered < report.operations)
     }
 
-    @Test("a pass names each fault that came after the clients stopped")
+    @Test("a fault after the clients stopped is named, and leaves the run undecided")
     func lateFault() throws {
         let plan = "1 s kill 2\n4 s kill 1"
         let text = try verdict(on: plan)
-        #expect(text.hasPrefix("verdict: PASSED, but the clients stopped before the plan ended\n"))
+        #expect(text.hasPrefix("verdict: UNDECIDED\n  ?     the clients stopped before the plan ended\n"))
         #expect(text.contains("'4000 ms kill 1' came after") && !text.contains("kill 2"))
         #expect(try verdict(on: plan, .actors).hasPrefix("verdict: PASSED\n"))
     }

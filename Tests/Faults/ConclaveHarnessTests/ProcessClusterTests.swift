@@ -413,6 +413,12 @@ struct ProcessClusterTests {
         #expect(error.reason == .timedOut && "\(error)".contains("a leader after the last repair"))
     }
 
+    @Test("a run fails if it ends before the first of its random faults")
+    func noFault() async throws {
+        let error = try await failure { try await run("alone", servers: 1) { $0.injectFaults(for: .zero) } }
+        #expect(error.reason == .invalid && "\(error)".contains("ended before any fault"))
+    }
+
     @Test("a pass names a server that has not rejoined", arguments: [true, false])
     func rejoining(rejoins: Bool) async throws {
         var ended: ProcessCluster?

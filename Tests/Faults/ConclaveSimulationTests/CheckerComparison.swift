@@ -87,7 +87,8 @@ struct CheckerComparison<Model: SequentialModel> {
     private func checkerProblem(_ operations: Operations, _ expected: Bool) -> String? {
         switch LinearizabilityChecker(model).check(History(operations)) {
         case .linearizable: return expected ? nil : "a violation passed"
-        case .undecided: return operations.contains { $0.returned != nil } ? "undecided" : nil
+        case .undecided:
+            return expected && !HistoryEvidence(History(operations), model).isSufficient ? nil : "undecided"
         case .violation(let violation):
             if expected || reference(violation.operations) == true { return "a false violation" }
             var shorter = violation.operations

@@ -81,7 +81,8 @@ import Testing
         guard case .found(let order) = search.run(until: .max, capacity: .max) else { throw CancellationError() }
         #expect(order.prefix(3) == [1, 0, 2])
         let fresh = CountedModel()
-        #expect(LinearizabilityChecker(fresh).check(History(Array(operations.dropLast()))).isPass)
+        operations[1000].outcome = .answered(0, at: 2001)
+        #expect(LinearizabilityChecker(fresh).check(History(operations)).isPass)
         #expect(fresh.counts.most < 200)
     }
 
@@ -131,7 +132,7 @@ import Testing
         }
         #expect(!passes(sequential([(.write(composed), .done), (.read, .value(decomposed))])))
         let swap = RegisterModel.Call.compareAndSet(expected: decomposed, new: "x")
-        #expect(passes(sequential([(.write(composed), .done), (swap, .swapped(false))])))
+        #expect(passes(sequential([(.write(composed), .done), (swap, .swapped(false)), (.read, .value(composed))])))
         var keys: [RecordedOperation<RegisterModel>] = sequential(
             key: composed,
             [(.write("1"), .done), (.read, .value(nil))]

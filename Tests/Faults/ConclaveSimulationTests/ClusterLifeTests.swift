@@ -99,7 +99,7 @@ import Testing
         var signature: UInt64?
         let failure = scenario.play(traceCapacity: 10) { signature = $0.signature }
         #expect(failure == nil && signature == report.signature)
-        var verdict = SimulationVerdict(hasPlan: false)
+        var verdict = SimulationVerdict(plan: nil, runs: nil)
         verdict.add(report)
         #expect(verdict.text.contains("procedures: ") && verdict.text.contains("found-"))
     }

@@ -14,8 +14,9 @@ import Testing
             let expected = isLinearizableByDefinition(history, RegisterModel())
             let verdict = LinearizabilityChecker(RegisterModel()).check(history)
             if expected { passed += 1 }
-            let hasAnswer = history.operations.contains { $0.returned != nil }
-            if verdict.isPass != (expected && hasAnswer) {
+            let isTested = HistoryEvidence(history, RegisterModel()).isSufficient
+            let isViolation = if case .violation = verdict { true } else { false }
+            if verdict.isPass != (expected && isTested) || isViolation == expected {
                 Issue.record("run \(run): expected \(expected)\n\(HistoryFile.text(of: history))")
                 return
             }

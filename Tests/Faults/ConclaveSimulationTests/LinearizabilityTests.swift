@@ -50,7 +50,7 @@ import Testing
     func unknownOutcome() {
         let lost = Operation(client: 0, key: "x", call: .write("1"), invoked: 10, outcome: .unknown)
         #expect(verdict([lost, operation(1, .read, 900...910, .value("1"))]).isPass)
-        #expect(verdict([lost, operation(1, .read, 900...910, .value(nil))]).isPass)
+        #expect(verdict([operation(2, .delete, 0...1), lost, operation(1, .read, 900...910, .value(nil))]).isPass)
         #expect(!verdict([lost, operation(1, .read, 2...5, .value("1"))]).isPass)
         let again = [
             lost, operation(1, .read, 20...21, .value("1")), operation(1, .write("2"), 22...23),
@@ -62,7 +62,7 @@ import Testing
     @Test("a failed call has no effect")
     func failedCall() {
         let failed = Operation(client: 0, key: "x", call: .write("1"), invoked: 10, outcome: .failed(at: 12))
-        #expect(verdict([failed, operation(1, .read, 20...25, .value(nil))]).isPass)
+        #expect(verdict([operation(2, .delete, 0...1), failed, operation(1, .read, 20...25, .value(nil))]).isPass)
         #expect(!verdict([failed, operation(1, .read, 20...25, .value("1"))]).isPass)
     }
 
@@ -103,9 +103,10 @@ import Testing
         ]
         #expect(!verdict([]).isPass && !verdict(silent).isPass)
         #expect(checker.report(on: History(silent)).description.hasPrefix("undecided: no operation was answered"))
-        let report = checker.report(on: History(silent + [operation(0, .write("1"), 10...20)]))
+        let answered = [operation(0, .write("1"), 10...20), operation(0, .read, 21...30, .value("1"))]
+        let report = checker.report(on: History(silent + answered))
         #expect(report.verdict.isPass && report.untestedKeys == ["a", "b"])
-        #expect(report.description.contains("1 answered, 1 without effect, 1 with unknown outcome; keys: 3"))
+        #expect(report.description.contains("2 answered, 1 without effect, 1 with unknown outcome; keys: 3"))
     }
 
     @Test("each bar of a timeline has space for its label", arguments: [1, 30, 300])

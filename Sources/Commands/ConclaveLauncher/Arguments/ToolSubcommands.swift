@@ -54,15 +54,17 @@ enum ToolSubcommands {
 
         A plan has lines such as '1000 ms kill 1' or '2 s isolate leader'. All workloads have plans and scenarios. Such
         a file has at most 32 MB and 1 million lines. Pass - to read it from standard input. The verdict lists each
-        fault of the plan that was skipped, because it was impossible or no cluster could survive it.
+        fault of the plan that was skipped, because it was impossible or no cluster could survive it. The run is then
+        undecided. So is a plan without a fault, a run without an answer, and a run that Ctrl-C cuts short.
 
         With --planted, known bugs of real implementations are planted in the servers, one at a time. The table shows
         how many seeds it took to catch each bug, which checker caught it, and how many lines its scenario has. The exit
         code is 2 if a bug is not caught within its bound, or if its scenario fails to reproduce it or has more than 60
         lines. Each scenario is written to a file, even if you stop the run with Ctrl-C.
 
-        Exit codes: 0 all seeds passed, 2 a guarantee was violated, 3 no progress after the faults were repaired, 70 the
-        simulation itself failed, 65 a file is not a scenario or plan, 74 a file cannot be read or written.
+        Exit codes: 0 all seeds passed, 2 a guarantee was violated, 3 no progress after the faults were repaired,
+        4 undecided, 70 the simulation itself failed, 65 a file is not a scenario or plan, 74 a file cannot be read or
+        written.
         """
 
     static let tortureOptions = [
@@ -117,6 +119,7 @@ enum ToolSubcommands {
 
         The same seed and options repeat the plan, but not the timing of the processes. A run ends at the first
         violation. Ctrl-C ends the current fault and judges what was recorded; a second Ctrl-C skips the final checks.
+        An interrupted run is undecided at best. So is a plan that has no fault, or a line without effect.
 
         Exit codes: 0 passed, 1 a server failed, 2 violation, 3 unavailable without a fault, 4 undecided.
         """
@@ -142,6 +145,8 @@ enum ToolSubcommands {
         Histories of Jepsen and Porcupine are lists of events with :read, :write, :cas, :get, :put or :append:
           {:process 3, :type :invoke, :f :write, :value 5}
           INFO  jepsen.util - 3  :ok  :write  5
+
+        A history is undecided if no answered read follows an answered write, and no other answer shows a call's effect.
 
         Exit codes: 0 linearizable, 2 not linearizable, 4 undecided, 65 FILE is invalid, 74 a file cannot be read or
         written.

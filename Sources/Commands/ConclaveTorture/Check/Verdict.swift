@@ -5,7 +5,7 @@ import ConclaveText
 /// The conclusion of `conclave torture` or `conclave check`. Later cases take precedence.
 package enum Verdict: Comparable {
     case passed
-    /// A check could not be completed.
+    /// A check could not be completed, or has not tested what it was asked to.
     case undecided
     /// The cluster did not work although no fault was active.
     case unavailable
@@ -57,13 +57,12 @@ extension [Finding] {
         let shown = skipped.prefix(20)
         var skips = shown.map { "  ?     skipped \($0)\n" }.joined()
         if shown.count < skipped.count { skips += "  ?     and \(skipped.count - shown.count) more\n" }
-        let caveat = verdict == .passed && !skipped.isEmpty ? ", but not all of the plan took place" : ""
         let reasons = sorted { $0.verdict > $1.verdict }.map { finding in
             let mark = finding.verdict == .passed ? "ok" : finding.verdict == .undecided ? "?" : "FAIL"
             let lines = finding.text.split(separator: "\n").map { $0.count > 200 ? "\($0.prefix(200))…" : "\($0)" }
             return "  \(padded(mark, to: 6))\(lines.joined(separator: "\n        "))\n"
         }
-        return "verdict: \(verdict.title)\(caveat)\n" + reasons.joined() + skips
+        return "verdict: \(verdict.title)\n" + reasons.joined() + skips
     }
 }
 
@@ -77,6 +76,7 @@ extension Judgement {
             )
         }
         guard answered > 0 else { return Finding(.undecided, "no operation was answered") }
+        guard evidence.isSufficient else { return Finding(.undecided, HistoryEvidence.lack) }
         return Finding(.passed, "the history is linearizable")
     }
 

@@ -25,7 +25,7 @@ public protocol SequentialModel: Sendable {
     /// The state before the first call.
     var initialState: State { get }
 
-    /// Applies a call and returns its answer. Must be deterministic.
+    /// Applies a call and returns its answer. Must be deterministic, and accept each call in each state.
     ///
     /// ```swift
     /// func apply(_ caller: String, to owner: inout String?) -> String {
@@ -35,7 +35,9 @@ public protocol SequentialModel: Sendable {
     /// ```
     func apply(_ call: Call, to state: inout State) -> Answer
 
-    /// Whether the call never changes the state. This only makes the check faster; false by default.
+    /// Whether the call never changes the state; false by default.
+    ///
+    /// This makes the check faster. Such a call also counts as a test of earlier writes if it finds the initial state.
     func isReadOnly(_ call: Call) -> Bool
 }
 

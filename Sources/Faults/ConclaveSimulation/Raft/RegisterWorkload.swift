@@ -165,8 +165,8 @@ struct RegisterWorkload: ClusterWorkload {
     func finish(on servers: RunningServers<Machine>) throws {
         switch verdict {
         case .linearizable: break
-        // The report of the run says that no call was answered. The other checkers have still passed.
-        case .undecided where calls.answered == 0: break
+        // A short or silent run is no failure. Its report has the answers, and the other checkers have still passed.
+        case .undecided where !HistoryEvidence(recorder.history, RegisterModel()).isSufficient: break
         case .violation(let violation):
             throw WorkloadFailure(kind: .correctness, violation: "\(violation)", timeline: violation.timelineHTML)
         case .undecided(let keys):

@@ -44,7 +44,7 @@ private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
             let report = try RaftSimulation.run(seed: seed, options)
             guard report.faultCounts[kind] == 1 else { continue }
             if kind == "wipe" || kind == "replace" { #expect(report.replacements == 1) }
-            var verdict = SimulationVerdict(hasPlan: false)
+            var verdict = SimulationVerdict(plan: nil, runs: nil)
             for _ in 1...2 { verdict.add(report) }
             #expect(verdict.text.contains("took place: \(kind) 2"))
             return
