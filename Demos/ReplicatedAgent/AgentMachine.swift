@@ -68,6 +68,8 @@ struct AgentMachine<State: AgentState>: CodableStateMachine {
     mutating func apply(_ command: Command) -> String { command.action(&state) }
 
     func answer(_ query: String) -> String { state.answer(query) }
+
+    func prepareSnapshot() -> Self { self }
 }
 
 extension RaftClient {

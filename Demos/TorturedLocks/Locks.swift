@@ -26,4 +26,6 @@ struct Locks: CodableStateMachine {
     }
 
     func answer(_ lock: String) -> Grant? { grants[lock] }
+
+    func prepareSnapshot() -> Self { self }
 }

@@ -23,7 +23,7 @@ PATIENCE = 120
 PROCESS_FILES = {"log", "pid", "lock", "LOCK"}
 
 # The codes of errors that an election or a slow disk can cause.
-TRANSIENT_ERRORS = ("BUSY", "CLUSTERDOWN", "TIMEOUT", "UNKNOWN")
+TRANSIENT_ERRORS = ("OVERLOADED", "NOLEADER", "STOPPING", "BUSY", "CLUSTERDOWN", "TIMEOUT", "UNKNOWN")
 
 # The folders that are also opened with a server down. The first three have the oldest versions of an actor cluster's
 # table. A build must raise those versions without the third server.

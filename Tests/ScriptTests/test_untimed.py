@@ -11,7 +11,7 @@ import cluster
 def observe(*words):
     seen = []
     options = cluster.arguments("", time_bound=100).parse_args(["--binary", sys.executable, *words])
-    replies = ["CLUSTERDOWN No raft leader", "ERR syntax error", b"TIMEOUT"]
+    replies = ["NOLEADER No raft leader", "ERR syntax error", b"TIMEOUT"]
     cluster.run(lambda _: seen.extend([cluster.patience(5), *map(cluster.is_transient, replies)]), options)
     return seen
 

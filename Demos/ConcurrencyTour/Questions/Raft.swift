@@ -142,6 +142,8 @@ private struct Counter: StateMachine {
         return count
     }
 
+    func prepareSnapshot() -> Self { self }
+
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
         try Self.encode(count).withUnsafeBytes(write)
     }

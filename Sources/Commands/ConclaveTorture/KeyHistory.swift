@@ -82,7 +82,8 @@ struct KeyHistory<Model: StoredModel>: RecordedKey {
         guard let reply else { return .unknown }
         if case .failure(let error) = reply {
             if error.leavesOutcomeUnknown { return .unknown }
-            guard ["CLUSTERDOWN", "BUSY", "MISCONF", "OOM"].contains(error.code) else { return .unexpected }
+            let refusals = ["NOLEADER", "OVERLOADED", "STOPPING", "MISCONF", "OOM"]
+            guard refusals.contains(error.code) else { return .unexpected }
             history.operations[number].outcome = .failed(at: time)
             if isWrite { unsettledWrites -= 1 }
             return .refused

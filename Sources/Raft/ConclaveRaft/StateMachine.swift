@@ -36,9 +36,8 @@ public import RaftCore
 /// not read a clock, use random numbers, or depend on other programs or on the iteration order of a dictionary or set.
 /// A node starts with an empty state. It restores the last snapshot, and applies the later commands again.
 ///
-/// If `apply` needs the index of its entry, adopt ``IndexedStateMachine``. If the state is behind a reference, as in a
-/// database, see `prepareSnapshot`. A machine that wraps another must forward `apply(_:at:wantsResponse:)` and
-/// `prepareSnapshot`.
+/// If `apply` needs the index of its entry, adopt ``IndexedStateMachine``. Commands wait during a snapshot, unless the
+/// machine implements `prepareSnapshot`. A machine that wraps another must forward `apply(_:at:wantsResponse:)`.
 ///
 /// All commands that were committed together are applied one by one. Then `batchEnded` is called. If work is cheaper
 /// once per batch, such as a transaction or an index, start it in the first `apply` and finish it in `batchEnded`.
@@ -118,12 +117,12 @@ public protocol StateMachine: Sendable {
     /// func prepareSnapshot() -> Orders { Orders(database: database.copy()) }
     /// ```
     ///
-    /// Called between two batches. Commands and queries wait meanwhile, so it must be fast. By default it returns
-    /// `self`. That is a copy if the machine is a value. A struct that keeps its state behind a reference must
-    /// implement this method, or be a class. Several copies may exist at once, so each needs its own storage.
+    /// If the whole state consists of values, such as arrays and dictionaries, return `self`. State behind a reference
+    /// needs a real copy. Several copies may exist at once, so each needs its own storage. Called between two batches.
+    /// Commands and queries wait meanwhile, so it must be fast.
     ///
-    /// If a class returns itself, commands wait until the snapshot is written. Once a command is committed meanwhile,
-    /// `RaftClient.query` waits too, and health checks can fail.
+    /// Without this method, or if a class returns itself, commands wait until the snapshot is written. Once a command
+    /// is committed meanwhile, `RaftClient.query` waits too, and health checks can fail.
     ///
     /// - Throws: if there is no copy now. The snapshot fails, and the node tries again later.
     func prepareSnapshot() throws -> Self
@@ -217,8 +216,18 @@ extension StateMachine {
         try apply(command, wantsResponse: wantsResponse)
     }
 
-    /// Returns the machine itself.
-    public func prepareSnapshot() throws -> Self { self }
+    /// Throws an error which tells the node that there is no copy. A machine that wraps this one can pass it on.
+    public func prepareSnapshot() throws -> Self { throw NoSnapshotCopy() }
+
+    /// The result of `prepareSnapshot`. Nil if the machine itself must be read, and may not change meanwhile.
+    package func snapshotCopy() throws -> Self? {
+        do {
+            let copy = try prepareSnapshot()
+            return Self.self is AnyClass && copy as AnyObject === self as AnyObject ? nil : copy
+        } catch is NoSnapshotCopy {
+            return nil
+        }
+    }
 
     /// The memory limit does not apply to the state.
     public var memoryBytes: Int { 0 }
@@ -249,3 +258,8 @@ extension StateMachine {
 }
 
 private struct UnreadableQuery: Error {}
+
+/// A struct may keep its state behind a reference, so only its author knows whether a copy of it is a snapshot.
+private struct NoSnapshotCopy: Error, CustomStringConvertible {
+    var description: String { "the state machine does not implement prepareSnapshot" }
+}

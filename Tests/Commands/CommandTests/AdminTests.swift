@@ -139,7 +139,7 @@ struct AdminTests {
             // Another election must not fail this test.
             for _ in 0..<100 {
                 let outcome = await cluster.conclave(words: words, endpoints: endpoints)
-                let passing = ["not the leader", "in progress", "transferred", "CLUSTERDOWN"]
+                let passing = ["not the leader", "in progress", "transferred", "NOLEADER"]
                 if !passing.contains(where: outcome.error.contains) { return outcome }
             }
             return SubcommandOutcome(code: .software, error: "it never came to a leader")
@@ -227,7 +227,7 @@ struct AdminTests {
         #expect(await cluster.conclave("members", endpoints: endpoints).code == .success)
         for order in ["remove", "promote", "transfer"] {
             let outcome = await cluster.conclave(order, "2", endpoints: endpoints)
-            #expect(outcome.code == .errorReply && outcome.error.contains("CLUSTERDOWN"), "\(order): \(outcome)")
+            #expect(outcome.code == .errorReply && outcome.error.contains("NOLEADER"), "\(order): \(outcome)")
         }
         await cluster.shutdown()
     }

@@ -48,6 +48,10 @@ import Testing
 
         options.nodes = 2
         #expect(try ClusterDirectory.restore(file, options) == LogIndex(9))
+        // The old cluster has used the next indexes as the ids of sessions.
+        let restored = try Survivor(.directory(options.dataDirectory + "/node-1"))
+        #expect(restored.last.index > LogIndex(1 << 32))
+        restored.close()
         let directory = try ClusterDirectory(path: options.dataDirectory, nodes: 2)
         #expect(directory.isFounded && directory.serversWithoutData.isEmpty && directory.clusterID != .unnamed)
         let scan = ServerScan(path: directory.path, names: try ClusterDirectory.list(directory.path))

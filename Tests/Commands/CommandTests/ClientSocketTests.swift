@@ -165,7 +165,7 @@ struct ClientSocketTests {
             try first.send(begin + String(repeating: "v", count: 15_000_000))
             let second = try RawClient(address)
             try second.send(begin + String(repeating: "v", count: 20_000))
-            #expect(second.readText().hasPrefix("-BUSY "))
+            #expect(second.readText().hasPrefix("-OVERLOADED "))
             try first.send(String(repeating: "v", count: 1_000_000) + "\r\n")
             #expect(first.readText(upTo: 5) == "+OK\r\n")
         }

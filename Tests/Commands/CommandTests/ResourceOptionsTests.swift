@@ -52,7 +52,7 @@ struct ResourceOptionsTests {
 
     @Test("a server waits for its leader, and answers before redis-py resends after 5 s")
     func requestTimeout() throws {
-        for (option, expected) in [("", Duration.seconds(4)), ("--request-timeout 900", .milliseconds(900))] {
+        for (option, expected) in [("", Duration.milliseconds(2500)), ("--request-timeout 900", .milliseconds(900))] {
             let resources = try #require(try resources("cluster \(option)"))
             let plan = ClusterPlan(ClusterOptions(resources: resources), clusterID: .unnamed)
             guard case .node(let node) = try CommandLineRequest(arguments: plan.arguments(for: plan.servers[0])) else {

@@ -151,8 +151,8 @@ struct TortureTests {
         // The reply to one APPEND, whether its element is there in the end, and whether that is correct.
         let cases: [(RESPReply?, Bool, Bool)] = [
             (.integer(4), true, true), (.integer(4), false, false), (nil, true, true), (nil, false, true),
-            (.error("TIMEOUT", ""), true, true), (.error("CLUSTERDOWN", ""), true, false),
-            (.error("CLUSTERDOWN", ""), false, true),
+            (.error("TIMEOUT", ""), true, true), (.error("NOLEADER", ""), true, false),
+            (.error("NOLEADER", ""), false, true),
         ]
         for (reply, isThere, isCorrect) in cases {
             let temporary = try TemporaryDirectory.created()

@@ -31,6 +31,8 @@ struct Locks: CodableStateMachine {
     }
 
     func answer(_ lock: String) -> Grant? { grants[lock] }
+
+    func prepareSnapshot() -> Self { self }
 }
 
 @MainActor func serveLocks(_ id: NodeID, over transport: RaftTransport) async throws {

@@ -47,6 +47,12 @@ extension Counting {
 
 private struct Unprepared: Counting { let total = Shared(0) }
 
+private struct Aliased: Counting {
+    let total = Shared(0)
+
+    func prepareSnapshot() -> Self { self }
+}
+
 private final class Lent: Counting { let total = Shared(0) }
 
 private struct Prepared: Counting {
@@ -204,9 +210,15 @@ private struct ExportFailed: Error {}
     }
 
     @Test("a struct that shares its state with its snapshot is found", .proves("machine-8"))
+    func aliased() throws {
+        let violation = try Self.firstViolation(planting: nil) { try Self.run(seed: $0) { _ in Aliased() } }
+        #expect(violation?.contains("prepareSnapshot") == true)
+    }
+
+    @Test("a struct without prepareSnapshot may keep its state behind a reference", .proves("machine-5"))
     func unprepared() throws {
         let violation = try Self.firstViolation(planting: nil) { try Self.run(seed: $0) { _ in Unprepared() } }
-        #expect(violation?.contains("prepareSnapshot") == true)
+        #expect(violation == nil)
     }
 
     @Test("a struct without a hash that shares its state with its snapshot is found", .proves("machine-8"))

@@ -56,6 +56,8 @@ private struct Letters: IndexedCodableStateMachine {
     }
 
     func answer(_ query: Query) -> Letter? { unsent.first }
+
+    func prepareSnapshot() -> Self { self }
 }
 
 private func showOldest(on node: RaftNode<Letters>) async throws {

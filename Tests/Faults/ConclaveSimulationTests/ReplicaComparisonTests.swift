@@ -40,6 +40,8 @@ import Testing
                 : nil
         }
 
+        func prepareSnapshot() -> Self { self }
+
         func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
             for (word, count) in counts { try withUnsafeBytes(of: (Int(word), count), write) }
             try withUnsafeBytes(of: (-1, flaw == .snapshot ? 0 : extra), write)

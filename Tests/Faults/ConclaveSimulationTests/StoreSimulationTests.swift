@@ -114,7 +114,7 @@ import Testing
     @Test("a write must not be acknowledged without its entry, nor applied after a refusal")
     func writes() throws {
         let request = StoreChecker.Request(.set(key, "a"))
-        for reply in [RESPReply.ok, .error("CLUSTERDOWN", "")] {
+        for reply in [RESPReply.ok, .error("NOLEADER", "")] {
             var checker = StoreChecker()
             var cursor = checker.cursor
             let ticket = checker.willSend(request)

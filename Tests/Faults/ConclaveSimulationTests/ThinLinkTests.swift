@@ -17,6 +17,8 @@ struct ThinLinkTests {
         func answer(_ query: Void) -> Int { size }
         static func encode(_ response: Int) -> [UInt8] { Array("\(response)".utf8) }
         static func decode(response: [UInt8]) throws -> Int { Int(String(decoding: response, as: UTF8.self)) ?? 0 }
+        func prepareSnapshot() -> Self { self }
+
         func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
             try [UInt8](repeating: 0, count: size).withUnsafeBytes(write)
         }

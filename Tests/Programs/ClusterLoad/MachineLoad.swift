@@ -63,6 +63,8 @@ private struct Cells: StateMachine {
 
     static func decode(response: [UInt8]) -> [UInt8] { response }
 
+    func prepareSnapshot() -> Self { self }
+
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
         for command in commands.values {
             try withUnsafeBytes(of: UInt64(command.count), write)

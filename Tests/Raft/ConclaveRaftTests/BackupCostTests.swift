@@ -27,8 +27,8 @@ import Testing
     /// The size of the value 0 in a cluster that starts from this backup.
     private func firstValueBytes(in file: String) async throws -> Int {
         let disk = MemoryDisk()
-        try RaftStorage.memory(disk).restore(backup: file, cluster: "blobs", id: one)
-        let server = try BlobNode(on: disk)
+        try RaftStorage.memory(disk).restore(backup: file, cluster: "restored", id: one)
+        let server = try BlobNode(on: disk, cluster: "restored")
         let count = try await server.client.query(0, timeout: BlobNode.patience)
         await server.stop()
         return count

@@ -30,6 +30,8 @@ private struct DraftingMachine: StateMachine {
         return query == 0 ? kept.count : batches
     }
 
+    func prepareSnapshot() -> Self { self }
+
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
         precondition(draft.isEmpty, "a snapshot in the midst of a batch")
         try kept.withUnsafeBytes(write)

@@ -25,6 +25,8 @@ struct Blobs: StateMachine {
 
     static func decode(response: [UInt8]) -> Int { response.withUnsafeBytes { $0.loadUnaligned(as: Int.self) } }
 
+    func prepareSnapshot() -> Self { self }
+
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
         for value in values {
             try withUnsafeBytes(of: value.count, write)
@@ -59,10 +61,11 @@ struct BlobNode {
     init(
         _ number: UInt64 = 1,
         on disk: MemoryDisk = MemoryDisk(),
+        cluster: String = "blobs",
         network: RaftNetwork = RaftNetwork(),
         _ change: (inout RaftNodeOptions) -> Void = { _ in }
     ) throws {
-        var options = RaftNodeOptions(joining: "blobs", id: NodeID(number))
+        var options = RaftNodeOptions(joining: cluster, id: NodeID(number))
         if number == 1 { options.members = [options.id] }
         options.isNewCluster = number == 1
         options.snapshotPolicy.leastLogBytes = Self.leastLogBytes

@@ -192,4 +192,6 @@ private struct Shop: CodableStateMachine {
     }
 
     func answer(_ query: Int) -> Int { total }
+
+    func prepareSnapshot() -> Self { self }
 }

@@ -134,6 +134,7 @@ import Testing
         #expect(mode == 0o600)
 
         let storage = RaftStorage.memory()
+        #expect(refusal { try storage.restore(backup: file, cluster: "old", id: one) }.contains("Choose a new name"))
         try storage.restore(backup: file, cluster: "new", id: one)
         #expect(refusal { try storage.restore(backup: file, cluster: "new", id: one) }.contains("is not empty"))
         try await grow(storage, expecting: 3)

@@ -34,6 +34,8 @@ private struct StoppedMachine: StateMachine {
     }
 
     func answer(_ query: Int) -> Int { count }
+    func prepareSnapshot() -> Self { self }
+
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {}
     mutating func restoreSnapshot(_ read: ((UnsafeRawBufferPointer) throws -> Void) throws -> Void) throws {}
     static func encode(_ response: Int) -> [UInt8] { Array("\(response)".utf8) }

@@ -28,6 +28,8 @@ private struct LargeMachine: StateMachine, CopyCounting {
     func answer(_ query: Int) -> Int { query == 0 ? count : replacedBytes >> 20 }
     static func encode(_ response: Int) -> [UInt8] { [] }
     static func decode(response: [UInt8]) -> Int { 0 }
+    func prepareSnapshot() -> Self { self }
+
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) {}
     func restoreSnapshot(_ read: ((UnsafeRawBufferPointer) throws -> Void) throws -> Void) {}
 }

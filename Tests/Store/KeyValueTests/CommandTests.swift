@@ -1,3 +1,4 @@
+import ConclaveRaft
 import ConclaveTestSupport
 import Testing
 
@@ -156,11 +157,31 @@ struct CommandTests {
     @Test("the error for a script names the commands that replace it")
     func scripts() throws {
         let advice =
-            "Conclave has no Lua. Release a lock with DELEX key IFEQ token, extend it with "
+            "fails with any password. Release a lock with DELEX key IFEQ token, extend it with "
             + "SET key token IFEQ token PX ms, count with INCRBY, or use WATCH and MULTI"
         for name in ["EVAL", "evalsha", "EVAL_RO", "EvalSha_RO", "SCRIPT", "FCALL", "FCALL_RO", "FUNCTION"] {
-            try check([("\(name) text 0", "-ERR unknown command '\(name)': \(advice)\r\n")])
+            try check([("\(name) text 0", "-NOAUTH Conclave runs no scripts, so '\(name)' \(advice)\r\n")])
         }
+    }
+
+    @Test("a missing command on data has an error that phpredis throws", arguments: ["HSET", "rpush", "JSON.GET"])
+    func missingCommand(name: String) throws {
+        try check([("\(name) a b", "-UNSUPPORTED unknown command '\(name)': Conclave stores only strings\r\n")])
+    }
+
+    @Test("no error of the cluster has a word after which libraries resend a pipeline")
+    func noResending() throws {
+        for error in [RaftError.noLeader, .overloaded, .diskFull, .outOfMemory, .timeout, .serverStopped] {
+            guard case .failure(let reply) = error.reply else { throw error }
+            let retried = ["CLUSTERDOWN", "BUSY", "TRYAGAIN", "LOADING", "READONLY", "MASTERDOWN", "NOREPLICAS"]
+            #expect(!retried.contains(where: reply.code.hasPrefix))
+        }
+    }
+
+    @Test("the cursor of another server is an error")
+    func foreignCursor() throws {
+        var client = LoneClient()
+        #expect(try client.receive("SCAN 17").hasPrefix("-WRONGCURSOR "))
     }
 
     @Test("the error for an unknown command quotes the start of its arguments")

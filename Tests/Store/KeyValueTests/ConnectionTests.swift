@@ -55,6 +55,28 @@ struct ConnectionTests {
         ])
     }
 
+    @Test("after a refused SELECT, commands on keys fail until this one", arguments: ["SELECT 0", "RESET"])
+    func refusedSelect(end: String) throws {
+        var client = LoneClient()
+        _ = try client.receive("SET a 1")
+        _ = try client.receive("SELECT 1")
+        for command in ["GET a", "FLUSHDB", "FLUSHALL", "SCAN 0", "WATCH a", "RAFT.ONCE 1 1 1 DEL a"] {
+            #expect(try client.receive(command).hasPrefix("-WRONGDB "), "\(command)")
+        }
+        #expect(try client.receive("PING") == "+PONG\r\n")
+        _ = try client.receive(end)
+        #expect(try client.receive("GET a") == "$1\r\n1\r\n")
+    }
+
+    @Test("a transaction that selects another database does not change database 0")
+    func selectInTransaction() throws {
+        var client = LoneClient()
+        for command in ["SET a 1", "MULTI", "SELECT 1", "FLUSHDB", "SELECT 0"] { _ = try client.receive(command) }
+        #expect(try client.receive("EXEC").hasPrefix("-EXECABORT "))
+        _ = try client.receive("SELECT 0")
+        #expect(try client.receive("GET a") == "$1\r\n1\r\n")
+    }
+
     @Test("PING, ECHO, SELECT, QUIT")
     func simpleOnes() throws {
         try check([

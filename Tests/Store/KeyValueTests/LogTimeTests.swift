@@ -94,11 +94,26 @@ struct LogTimeTests {
     @Test("every write that version 0 cannot read needs a later version")
     func versions() {
         let newCodes = (0x2D...UInt8.max).compactMap { WriteBatch.Code(rawValue: $0) }
-        #expect(newCodes == [.repairTime] && WriteBatch.version == 2)
+        #expect(newCodes == [.repairTime, .selectKeyEvents] && WriteBatch.version == 2)
         let stamp = [UInt8](repeating: 0, count: 12)
-        #expect(TimeRepair.batch == [2] + stamp + [0x2D, 8, 0, 0, 0, 0, 0, 0, 0, 0])
-        #expect(KeyValueMachine.requiredVersion(of: TimeRepair.batch[...]) == 1)
+        #expect(TimeRepair.batch.bytes == [2] + stamp + [0x2D, 8, 0, 0, 0, 0, 0, 0, 0, 0])
+        #expect(KeyValueMachine.requiredVersion(of: TimeRepair.batch.bytes[...]) == 1)
         #expect(KeyValueMachine.requiredVersion(of: WriteBatch([lease("a", 1)]).bytes[...]) == 0)
+    }
+
+    @Test("the stored bytes of a selection of notifications stay readable")
+    func storedKeyEvents() throws {
+        let entry: [UInt8] = [2, 1] + [UInt8](repeating: 0, count: 11) + [0x2E, 2] + Array("xE".utf8)
+        #expect(KeyValueMachine.requiredVersion(of: entry[...]) == 2)
+        var machine = KeyValueMachine()
+        #expect(try machine.apply(entry[...], wantsResponse: true) == [.ok])
+        let bytes = try snapshot(of: machine)
+        #expect(bytes.prefix(5) == [4, 2, 0, 0, 0] && bytes[25..<27] == Bytes(text: "xE"))
+
+        let sharedState = SharedStoreState()
+        var restored = KeyValueMachine(sharedState: sharedState)
+        try restored.restoreSnapshot { try bytes.withUnsafeBytes($0) }
+        #expect("\(sharedState.keyEvents)" == "xE" && restored.contentHash == machine.contentHash)
     }
 
     private func snapshot(of machine: KeyValueMachine) throws -> [UInt8] {

@@ -9,7 +9,7 @@ struct ReplyTests {
         arguments: [
             (.ok, "+OK\r\n", "+OK\r\n"),
             (.error("ERR", "no\r\nway"), "-ERR no  way\r\n", "-ERR no  way\r\n"),
-            (.error("CLUSTERDOWN", ""), "-CLUSTERDOWN\r\n", "-CLUSTERDOWN\r\n"),
+            (.error("NOLEADER", ""), "-NOLEADER\r\n", "-NOLEADER\r\n"),
             (.integer(-42), ":-42\r\n", ":-42\r\n"),
             (.integer(.min), ":-9223372036854775808\r\n", ":-9223372036854775808\r\n"),
             (.bulk("a\r\nb"), "$4\r\na\r\nb\r\n", "$4\r\na\r\nb\r\n"),

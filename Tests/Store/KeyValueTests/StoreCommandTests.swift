@@ -19,6 +19,8 @@ final class EventRecorder: StoreListener {
         return 1
     }
 
+    func select(_ keyEvents: KeyEventSelection) {}
+
     func eventsWereSkipped() {}
 
     func take() -> [String] { lines.withLock { exchange(&$0, with: []) } }
@@ -142,7 +144,7 @@ struct StoreCommandTests {
     @Test("EXEC applies nothing after a WATCH that failed", .proves("store-4"))
     func lostWatch() throws {
         var client = LoneClient()
-        _ = client.connection.transaction.watch(["a"], answer: .error("CLUSTERDOWN", "No raft leader"))
+        _ = client.connection.transaction.watch(["a"], answer: .error("NOLEADER", "No raft leader"))
         #expect(try ["MULTI", "SET a 1", "EXEC"].map { try client.receive($0) }.last == "*-1\r\n")
     }
 

@@ -29,6 +29,8 @@ package struct CountingMachine: StateMachine {
         return number
     }
 
+    package func prepareSnapshot() -> Self { self }
+
     package func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
         for (number, count) in counts.merging([Self.memoryKey: memoryBytes], uniquingKeysWith: { $1 }) {
             try withUnsafeBytes(of: UInt64(number).littleEndian) { try write($0) }

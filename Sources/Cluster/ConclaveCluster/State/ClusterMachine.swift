@@ -139,6 +139,8 @@ package struct ClusterMachine: StateMachine, CommandStamper, BaselineVersioned {
 
     package static func decode(response: [UInt8]) throws -> ClusterAnswer { try ClusterAnswer(decoding: response) }
 
+    package func prepareSnapshot() -> Self { self }
+
     package func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
         try durable.write { try $0.withUnsafeBytes(write) }
         try state.write { try $0.withUnsafeBytes(write) }

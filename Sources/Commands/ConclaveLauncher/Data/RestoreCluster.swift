@@ -131,6 +131,8 @@ extension ClusterDirectory {
             zip(identities, disks).map { (identity: $0, disk: $1) },
             term: backup.info.position.term,
             snapshot: backup,
+            // A session's id is an index.
+            at: IndexJump.target(after: backup.info.position.index),
             configuration: members,
             serverEnded: onStep
         )

@@ -31,7 +31,7 @@ extension ResourceOptions {
         OptionSpec(
             name: "--request-timeout",
             placeholder: "MS",
-            help: "fail a command after this time; keep it below the clients' timeout (default 4000)"
+            help: "fail a command after this time; keep it below the clients' timeout (default 2500)"
         ),
     ]
 

@@ -221,6 +221,8 @@ private struct SurvivingServer {
             new = try data.beginCluster(.random(), of: record, in: .directory(path))
             let alone = Configuration(voters: [new.node])
             var settings = RaftServerConfiguration(id: new.node, cluster: new.cluster, founders: alone)
+            // A session's id is an index, and the lost entries may have registered some.
+            settings.lowestIndex = IndexJump.target(after: data.last.index.next)
             settings.onFailure = { reason in failure.reason.withLock { $0 = reason } }
             let server = try RaftServer(
                 settings,

@@ -103,7 +103,7 @@ extension RESPReply {
     var errorCode: String? { if case .failure(let error) = self { error.code } else { nil } }
 
     /// Whether the command was not applied, and never will be.
-    var isRefusal: Bool { errorCode.map(["CLUSTERDOWN", "BUSY", "MISCONF", "OOM"].contains) ?? false }
+    var isRefusal: Bool { errorCode.map(["NOLEADER", "OVERLOADED", "MISCONF", "OOM"].contains) ?? false }
 
     /// Whether the command may or may not be applied. A session that is gone may have applied an earlier attempt.
     var isUnknown: Bool { errorCode.map(["TIMEOUT", "UNKNOWN", "NOSESSION"].contains) ?? false }

@@ -17,7 +17,10 @@ struct StoreSubscriber: Sendable {
         if Bool.random(using: &random) {
             command = ["PSUBSCRIBE", "news-*"]
         } else {
-            _ = await connection.ask(["CONFIG", "SET", "notify-keyspace-events", "Kx"])
+            guard await connection.ask(["CONFIG", "SET", "notify-keyspace-events", "Kx"]) == .ok else {
+                connection.close()
+                return nil
+            }
             channels = [channels[0], KeyModel.channel(of: StoreCall.Key.shared[0])]
             command = ["SUBSCRIBE"] + channels
         }

@@ -20,8 +20,8 @@ package struct ResourceOptions: Equatable {
     package var clients = ClientLimits()
     /// The number of threads that run the server's actors. Nil means its share of the processors.
     package var threads: Int?
-    /// Shorter than the 5 s after which redis-py sends a command again.
-    package var requestTimeoutMilliseconds = 4000
+    /// Shorter than the 3 s after which go-redis sends a command again.
+    package var requestTimeoutMilliseconds = 2500
 
     package static var defaults: Self { Self() }
 

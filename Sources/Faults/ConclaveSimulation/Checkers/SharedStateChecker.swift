@@ -34,7 +34,7 @@ struct SharedStateChecker {
     private mutating func compare(_ machine: any StateMachine) {
         let before = prepared.take()
         guard let live = live.take(), let before, let now = Self.bytes(of: machine),
-            let copy = try? live.prepareSnapshot(), let latest = Self.bytes(of: copy)
+            let copy = try? live.snapshotCopy(), let latest = Self.bytes(of: copy)
         else { return }
         makesCopies = now != latest
         guard !makesCopies, now != before else { return }

@@ -94,6 +94,8 @@ struct RegisterMachine: StateMachine, CommandStamper {
 
     static func decode(query: [UInt8]) throws -> String { String(decoding: query, as: UTF8.self) }
 
+    func prepareSnapshot() -> Self { self }
+
     /// Writes `place`, then the keys and values sorted by key, one per line.
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
         var text = "\(place)\n"

@@ -54,6 +54,8 @@ struct ClientRequests {
     private var requests: [ID: Request] = [:]
     /// Requests to send, in arrival order. Some may already have finished.
     private var waiting: [ID] = []
+    /// Commands that wait for a session or for room in its window, oldest first. Some may already have finished.
+    private var held: ArraySlice<ID> = []
     private var session: SessionID?
     private var isRegistering = false
     private var nextSequence: UInt64 = 1
@@ -104,8 +106,8 @@ struct ClientRequests {
     mutating func attemptTimedOut(_ id: ID) -> [Step] {
         guard let request = requests[id] else { return [] }
         guard request.isUnderWay else {
-            // The oldest waiting request also times the attempt to get a session.
-            let awaitsSession = isRegistering && waiting.first { requests[$0] != nil } == id
+            // The oldest held request also times the attempt to get a session.
+            let awaitsSession = isRegistering && held.first { requests[$0] != nil } == id
             return awaitsSession ? registered(.failure(.timeout)) : []
         }
         return failed(Attempt(request: id, number: request.attempts), .timeout)
@@ -160,6 +162,7 @@ struct ClientRequests {
         let ended = requests.sorted { $0.key < $1.key }
         requests = [:]
         waiting = []
+        held = []
         open = []
         return ended.map { .fail($0.key, failure(of: $0.value, isCancelled: true)) }
     }
@@ -197,8 +200,16 @@ struct ClientRequests {
         guard !isPausing else { return [] }
         var steps: [Step] = []
         steps.reserveCapacity(min(waiting.count, Int(window)))
-        var held: [ID] = []
-        for id in waiting {
+        var ready: [ID] = []
+        while let id = held.first {
+            if requests[id] != nil {
+                guard let label = nextLabel() else { break }
+                requests[id]?.label = label
+                ready.append(id)
+            }
+            held.removeFirst()
+        }
+        for id in ready + waiting {
             guard var request = requests[id] else { continue }
             let attempt = Attempt(request: id, number: request.attempts + 1)
             switch request.operation {
@@ -216,7 +227,7 @@ struct ClientRequests {
             request.node = node
             requests[id] = request
         }
-        waiting = held
+        waiting = []
         if !held.isEmpty, session == nil, !isRegistering {
             isRegistering = true
             steps.append(.register(node: node))

@@ -37,22 +37,25 @@ extension RaftStorage {
     ///   - id: the only member of the new cluster.
     ///   - isForced: whether to restore although a server answers at an address that the backup lists. The copy then
     ///     runs beside its original.
-    /// - Throws: `RaftNodeError` if such a server answers, if the backup is damaged, or if this storage is not empty or
-    ///   cannot be written.
+    /// - Throws: `RaftNodeError` if such a server answers, if the backup is damaged, if `cluster` is the name of its
+    ///   cluster, or if this storage is not empty or cannot be written.
     public func restore(backup path: String, cluster: String, id: NodeID, isForced: Bool = false) throws(RaftNodeError)
     {
-        try restore(backup: path, cluster: cluster, id: id, isForced: isForced, check: nil)
+        try restore(backup: path, cluster: cluster, id: id, isForced: isForced, mayKeepName: false, check: nil)
     }
 
     /// Reads the backup once. If it is damaged or `check` throws, the storage keeps nothing of it.
     ///
-    /// - Parameter secret: that of the new cluster. See `OriginalServers`.
+    /// - Parameters:
+    ///   - secret: that of the new cluster. See `OriginalServers`.
+    ///   - mayKeepName: true if the caller keeps the two clusters apart in another way.
     package func restore(
         backup path: String,
         cluster: String,
         id: NodeID,
         isForced: Bool = false,
         secret: Secret? = nil,
+        mayKeepName: Bool = true,
         check: StateCheck?
     ) throws(RaftNodeError) {
         do {
@@ -60,6 +63,9 @@ extension RaftStorage {
             let backup = try SnapshotReader(copy: name, on: source)
             let term = backup.info.position.term
             let new = ClusterID(name: cluster)
+            guard mayKeepName || backup.cluster != new else {
+                throw Unusable("the backup's cluster is named '\(cluster)' too. Choose a new name")
+            }
             let listed = Configuration(listedIn: backup)
             if !isForced, let running = OriginalServers(among: listed, restoredAs: new, secret: secret) {
                 throw running
@@ -102,13 +108,14 @@ extension RaftStorage {
         }
     }
 
-    /// `storesTime` sets `restoreTime`.
+    /// `storesTime` sets `restoreTime`. For `snapshotIndex`, see `WriteAheadLog.begin`.
     @discardableResult
     package func begin(
         _ cluster: ClusterID,
         of member: MemberRecord,
         term: Term,
         snapshot: SnapshotReader?,
+        at snapshotIndex: LogIndex? = nil,
         check: StateCheck? = nil,
         entries: [LogEntry] = [],
         storesTime: Bool
@@ -120,7 +127,7 @@ extension RaftStorage {
         record.isToBePromoted = false
         let alone = Configuration(voters: [record.id], records: [record])
         // A log may have no configuration yet. With this entry, the membership never depends on the node's options.
-        let last = max(entries.last?.index ?? .zero, snapshot?.info.position.index ?? .zero)
+        let last = max(entries.last?.index ?? .zero, snapshotIndex ?? snapshot?.info.position.index ?? .zero)
         let members = LogEntry(term: term, index: last.next, kind: .configuration, payload: alone.encoded())
         let isNew = (try? disk(createIfMissing: false)) == nil
         let disk = try disk(createIfMissing: true)
@@ -130,6 +137,7 @@ extension RaftStorage {
                 [(identity, disk)],
                 term: term,
                 snapshot: snapshot,
+                at: snapshotIndex,
                 check: check,
                 entries: entries + [members],
                 configuration: alone,
@@ -141,7 +149,7 @@ extension RaftStorage {
             throw error
         }
         if storesTime {
-            let time = IndexJump.target(after: members.index, time: UInt64(max(AgreedClock().now, 1)))
+            let time = IndexJump.target(after: members.index).rawValue
             let digits = String(time, radix: 16)
             disk.close(try disk.create(Self.restoredPrefix + String(repeating: "0", count: 16 - digits.count) + digits))
             try disk.syncDirectory()

@@ -80,8 +80,8 @@ struct Applier<Machine: StateMachine>: Behavior {
     private var restoresDue = 0
     /// Messages that wait for the last `restore`, in arrival order.
     private var postponed: [ApplierMessage] = []
-    /// Whether `snapshots` reads the state machine itself, because that is a class and has made no copy, or whether the
-    /// next change needs the memory of a copy.
+    /// Whether `snapshots` reads the state machine itself, because that has made no copy, or whether the next change
+    /// needs the memory of a copy.
     private var isPaused = false
     /// Messages that wait for `resume`, in arrival order.
     private var held: [ApplierMessage] = []
@@ -231,21 +231,21 @@ struct Applier<Machine: StateMachine>: Behavior {
     }
 
     /// Returns the state for another thread, which calls `release` when it has read it.
-    private mutating func prepare(_ myself: ActorRef<ApplierMessage>) throws
+    /// - Parameter copy: the machine's `snapshotCopy`.
+    private mutating func lend(_ copy: Machine?, _ myself: ActorRef<ApplierMessage>)
         -> (copy: StateCopy<Machine>, release: @Sendable () -> Void)
     {
         if NodeBug.snapshotsLiveState.fires { return (StateCopy(state.machine), {}) }
-        let copy = try state.machine.prepareSnapshot()
-        guard Machine.self is AnyClass, copy as AnyObject === state.machine as AnyObject else {
-            isCounting = copies != nil
-            return (copies?.track(copy, of: &state.machine) ?? StateCopy(copy), {})
+        guard let copy else {
+            isPaused = true
+            return (StateCopy(state.machine), Self.resumption(of: myself))
         }
-        isPaused = true
-        return (StateCopy(copy), Self.resumption(of: myself))
+        isCounting = copies != nil
+        return (copies?.track(copy, of: &state.machine) ?? StateCopy(copy), {})
     }
 
-    private mutating func prepareJob(_ myself: ActorRef<ApplierMessage>) throws -> SnapshotJob {
-        let (copy, release) = try prepare(myself)
+    private mutating func makeJob(of copy: Machine?, _ myself: ActorRef<ApplierMessage>) -> SnapshotJob {
+        let (copy, release) = lend(copy, myself)
         if let onState = hooks?.onState { copy.read { onState($0, applied, .prepared) } }
         return SnapshotJob(
             metadata: SnapshotMetadata(last: state.last, configuration: state.configuration),
@@ -262,7 +262,7 @@ struct Applier<Machine: StateMachine>: Behavior {
 
     private mutating func takeSnapshot(_ writer: ActorRef<LogWriterMessage>, _ myself: ActorRef<ApplierMessage>) {
         do {
-            let job = try prepareJob(myself)
+            let job = makeJob(of: try state.machine.snapshotCopy(), myself)
             snapshots.send(.take(job, writer: writer))
         } catch {
             writer.send(.snapshotFailed(SnapshotFailure(error)))
@@ -273,18 +273,20 @@ struct Applier<Machine: StateMachine>: Behavior {
         let reportedBytes = state.machine.memoryBytes
         let sizeBytes = reportedBytes > 0 ? reportedBytes : status.storedBytes
         guard sizeBytes >= BackupTarget.leastBytes else { return target.decline() }
-        // Commands may have to wait until a class is written, and the destination would set that pace.
-        if Machine.self is AnyClass { return target.decline() }
-        // The caller takes a snapshot instead, which reports such an error.
-        guard let job = try? prepareJob(myself) else { return target.decline() }
+        // Without a copy, commands would wait at the destination's pace. The caller takes a snapshot instead, which
+        // also reports an error.
+        guard !(Machine.self is AnyClass), let copy = try? state.machine.snapshotCopy() else { return target.decline() }
+        let job = makeJob(of: copy, myself)
         snapshots.send(.backUp(job, target))
     }
 
     private mutating func hashState(_ completion: StateHashCompletion, _ myself: ActorRef<ApplierMessage>) {
         let last = state.last
-        guard let (copy, release) = try? prepare(myself) else {
+        let prepared: Machine?
+        do { prepared = try state.machine.snapshotCopy() } catch {
             return completion.end(StateHash(last: last, hash: nil))
         }
+        let (copy, release) = lend(prepared, myself)
         snapshots.send(
             .run {
                 completion.end(StateHash(last: last, hash: copy.read { $0.contentHash }))

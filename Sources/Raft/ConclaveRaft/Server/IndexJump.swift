@@ -1,11 +1,11 @@
 import ConclaveRaftLog
-import RaftCore
+package import RaftCore
 
 /// Moves the end of a restored or recovered log to `lowestIndex`, so that no index of the old cluster is used again.
 ///
 /// A log has no gaps, and its entries must be applied with their old indexes. So the jump applies them, and replaces
 /// the log with a snapshot at the new index. Only a cluster's sole member may do that, because it commits all it has.
-struct IndexJump {
+package struct IndexJump {
     /// Keeps a wrong clock from exhausting the indexes.
     static let highestIndex = LogIndex(1 << 62)
 
@@ -17,6 +17,11 @@ struct IndexJump {
     static func target(after last: LogIndex, time: UInt64) -> UInt64 {
         let step: UInt64 = 1 << 32
         return time > last.rawValue ? time : min(last, highestIndex).rawValue + step + time % step
+    }
+
+    /// The same for a restore at this moment.
+    package static func target(after last: LogIndex) -> LogIndex {
+        LogIndex(target(after: last, time: UInt64(max(AgreedClock().now, 1))))
     }
 
     private let log: WriteAheadLog
@@ -41,7 +46,7 @@ struct IndexJump {
         // A machine may keep its state behind a reference. After a failure, this or the log's snapshot resets it.
         var initialState: [UInt8] = []
         do {
-            if recovered.snapshot == nil { try fresh.prepareSnapshot().writeSnapshot { initialState += $0 } }
+            if recovered.snapshot == nil { try (fresh.snapshotCopy() ?? fresh).writeSnapshot { initialState += $0 } }
         } catch {
             report(error)
             return false
@@ -71,7 +76,7 @@ struct IndexJump {
     }
 
     private func writeSnapshot<Machine>(of state: AppliedState<Machine>) throws -> SealedSnapshot {
-        let machine = try state.machine.prepareSnapshot()
+        let machine = try state.machine.snapshotCopy() ?? state.machine
         let position = LogPosition(index: configuration.lowestIndex, term: state.last.term)
         let job = SnapshotJob(
             metadata: SnapshotMetadata(last: position, configuration: state.configuration),

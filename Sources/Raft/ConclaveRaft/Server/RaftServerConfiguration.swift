@@ -18,7 +18,7 @@ package struct RaftServerConfiguration: Sendable {
     /// See `RaftNodeOptions.adoptedTerm`.
     package var adoptedTerm: Term?
     /// See `IndexJump`.
-    var lowestIndex = LogIndex.zero
+    package var lowestIndex = LogIndex.zero
     /// The incarnation that an empty disk gets. Nil draws one.
     package var newIncarnation: UInt64?
     /// This server's record, or nil to skip introductions. Has no address if the transport routes by id. The server

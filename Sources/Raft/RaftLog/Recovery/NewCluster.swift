@@ -22,12 +22,15 @@ extension WriteAheadLog {
     ///
     /// - Parameters:
     ///   - term: at least the term of the snapshot and of each entry.
+    ///   - snapshotIndex: a later index for the snapshot, so that the old cluster's indexes are not used again. Then
+    ///     `entries` must follow that index.
     ///   - serverEnded: called when the data of one more server is complete.
     /// - Throws: `LogError`, and the errors of `check` and `serverEnded`.
     package static func begin(
         _ servers: [(identity: LogIdentity, disk: any Disk)],
         term: Term,
         snapshot reader: SnapshotReader?,
+        at snapshotIndex: LogIndex? = nil,
         check: StateCheck? = nil,
         entries: [LogEntry] = [],
         configuration: Configuration,
@@ -39,8 +42,8 @@ extension WriteAheadLog {
         for (identity, disk) in servers {
             logs.append(try open(disk: disk, identity: identity, ifMissing: .create, options: options).log)
         }
-        let copies = try reader.map { try copy($0, to: logs, configuration, check) }
-        let first = reader?.info.position.index.next ?? LogIndex(1)
+        let copies = try reader.map { try copy($0, at: snapshotIndex, to: logs, configuration, check) }
+        let first = (snapshotIndex ?? reader?.info.position.index)?.next ?? LogIndex(1)
         let entries = entries.filter { $0.index >= first }.map { entry in
             guard entry.kind == .configuration else { return entry }
             return LogEntry(term: entry.term, index: entry.index, kind: entry.kind, payload: configuration.encoded())
@@ -59,11 +62,13 @@ extension WriteAheadLog {
 
     private static func copy(
         _ reader: SnapshotReader,
+        at index: LogIndex?,
         to logs: [WriteAheadLog],
         _ configuration: Configuration,
         _ check: StateCheck?
     ) throws -> [SealedSnapshot] {
-        let writers = try logs.map { try $0.snapshotFiles.write(at: reader.info.position) }
+        let position = LogPosition(index: index ?? reader.info.position.index, term: reader.info.position.term)
+        let writers = try logs.map { try $0.snapshotFiles.write(at: position) }
         let sessions = try reader.readWhole { chunk in
             try check?.take(chunk)
             for writer in writers { try writer.write(chunk) }

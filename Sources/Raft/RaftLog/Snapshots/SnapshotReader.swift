@@ -74,7 +74,7 @@ package final class SnapshotReader {
     }
 
     /// The cluster that has written the file.
-    var cluster: ClusterID {
+    package var cluster: ClusterID {
         let header = UnsafeRawBufferPointer(ends.bytes)
         return ClusterID(high: header.integer(at: 16), low: header.integer(at: 24))
     }

@@ -59,6 +59,14 @@ struct CommandID: Hashable, Sendable {
 
     var specification: CommandSpecification { subcommand?.specification ?? name.specification }
 
+    var usesKeys: Bool {
+        switch name {
+        case .watch: true
+        case .raftSession, .raftRepairTime: false
+        default: !specification.flags.isDisjoint(with: [.read, .write])
+        }
+    }
+
     var documentation: CommandDocumentation { subcommand?.documentation ?? name.documentation }
 }
 

@@ -1,4 +1,5 @@
-// Errors in the exact words of Redis 8, because clients compare them.
+// Errors in the exact words of Redis 8, because clients compare them. An error that Redis lacks, and that a program
+// must not miss, does not begin with ERR: phpredis returns false for those instead of throwing.
 
 extension ReplyError {
     static let syntax = ReplyError(message: "syntax error")
@@ -20,9 +21,18 @@ extension ReplyError {
         message: "these values take more than \(ClientLimits.replyBytes >> 20) MB: read fewer keys at a time"
     )
     static let tooMuchInput = ReplyError(
-        code: "BUSY",
+        code: "OVERLOADED",
         message: "Clients are sending too many long commands, try again later"
     )
+    static let wrongDatabase = ReplyError(
+        code: "WRONGDB",
+        message: "This connection has selected a database that does not exist: Conclave has only database 0"
+    )
+    static let wrongCursor = ReplyError(
+        code: "WRONGCURSOR",
+        message: "This cursor is from another server, or from before a restart: scan again from 0, on one connection"
+    )
+    static let stopping = ReplyError(code: "STOPPING", message: "The server stops: send the command to another one")
     static let overflow = ReplyError(message: "increment or decrement would overflow")
     static let noPassword = ReplyError(
         message: "AUTH <password> called without any password configured for the default user. "
@@ -64,21 +74,8 @@ extension ReplyError {
         ReplyError(message: "invalid expire time in '\(command.word)' command")
     }
 
-    private static let scriptCommands: [StaticString] = [
-        "eval", "evalsha", "eval_ro", "evalsha_ro", "script", "fcall", "fcall_ro", "function",
-    ]
-
-    /// Starts like any unknown command, because some libraries look for these words. It is not `NOSCRIPT`, after which
-    /// they would load the script and try again.
-    private static func noScripts(_ name: Bytes) -> ReplyError {
-        ReplyError(
-            message: "unknown command '\(quote(name))': Conclave has no Lua. Release a lock with DELEX key IFEQ token, "
-                + "extend it with SET key token IFEQ token PX ms, count with INCRBY, or use WATCH and MULTI"
-        )
-    }
-
     static func unknownCommand(_ request: RESPRequest) -> ReplyError {
-        if scriptCommands.contains(where: { request[0].isWord($0) }) { return noScripts(request[0]) }
+        if let error = MissingCommands.error(for: request[0]) { return error }
         var preview = ""
         var index = 1
         while index < request.count, preview.utf8.count < quoteSizeBytes {

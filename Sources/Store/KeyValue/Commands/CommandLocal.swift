@@ -59,6 +59,7 @@ extension Command {
         case .commandGetKeys: return .constant(try CommandTable.keys(request, withFlags: false))
         case .commandGetKeysAndFlags: return .constant(try CommandTable.keys(request, withFlags: true))
         case .configGet: return .local(.getSettings(patterns: rest))
+        case .configSet where ServerSettings.selectsKeyEvents(rest): return .cluster(.setSettings(rest))
         case .configSet: return .local(.setSettings(rest))
         case .configResetStat: return .local(.resetStatistics)
         case .configRewrite: throw ReplyError(message: "The server is running without a config file")

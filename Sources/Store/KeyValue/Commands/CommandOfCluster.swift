@@ -13,6 +13,8 @@ extension Command {
         case backup(BackupRequest)
         case hash
         case repairTime
+        /// A CONFIG SET that includes `notify-keyspace-events`.
+        case setSettings([Bytes])
     }
 
     /// `RAFT.NODE [LIST]`, `RAFT.NODE ADD id host:port [LEARNER]`, `RAFT.NODE REMOVE id`, `RAFT.NODE PROMOTE id`,

@@ -19,6 +19,8 @@ package struct ConnectionState: Sendable {
     package private(set) var isAuthenticated: Bool
     var transaction = Transaction()
     private let password: Secret?
+    /// The last SELECT was refused. Libraries continue regardless, and would use the keys of database 0.
+    private var isInMissingDatabase = false
 
     package init(id: UInt64, address: String, localAddress: String, password: Secret? = nil) {
         self.password = password
@@ -61,6 +63,7 @@ package struct ConnectionState: Sendable {
             let id = try CommandID(request)
             try admit(id)
             meter.parsed = (id, request)
+            if id.name == .select { select(request[1]) }
             if transaction.isOpen, let reply = transaction.enqueue(id, request) { return .reply(reply) }
             return handle(try Command.parse(id, request))
         } catch {
@@ -73,11 +76,18 @@ package struct ConnectionState: Sendable {
 
     private func admit(_ id: CommandID) throws(ReplyError) {
         guard isAuthenticated || id.specification.flags.contains(.noAuth) else { throw .notAuthenticated }
+        if isInMissingDatabase, id.usesKeys { throw .wrongDatabase }
         guard isInSubscriberMode else { return }
         switch id.name {
         case .subscribe, .unsubscribe, .psubscribe, .punsubscribe, .ping, .quit, .reset: break
         default: throw .notForSubscribers(id.word)
         }
+    }
+
+    /// A transaction may never run, so a SELECT inside it does not end a refusal.
+    private mutating func select(_ database: Bytes) {
+        let exists = (try? Command.checkDatabase(database)) != nil
+        isInMissingDatabase = !exists || isInMissingDatabase && transaction.isOpen
     }
 
     package mutating func handle(_ command: consuming Command) -> Handling {
@@ -99,6 +109,7 @@ package struct ConnectionState: Sendable {
         case .quit: return .close(after: .ok)
         case .reset:
             transaction = Transaction()
+            isInMissingDatabase = false
             version = .two
             labels = ClientInfo.Labels(libraryName: labels.libraryName, libraryVersion: labels.libraryVersion)
             subscriptions = SubscriptionCounts()

@@ -51,7 +51,7 @@ package enum RESPReply: Hashable, Sendable {
 }
 
 package struct ReplyError: Error, Hashable, Sendable {
-    /// One word that clients compare: `ERR`, `WRONGPASS`, `CLUSTERDOWN`.
+    /// One word that clients compare: `ERR`, `WRONGPASS`, `NOLEADER`.
     package var code: String
     /// Human-readable text. Line ends are written as spaces.
     package var message: String

@@ -27,7 +27,9 @@ extension ClientConnection {
         while inProgress == nil, io.outgoing.isEmpty, replies.isEncoded, replies.bytes.count < Self.chunkBytes {
             steps += 1
             if steps > Self.stepsPerTurn { return false }
-            if let group = unanswered.take() {
+            if hasGivenUp, let rest = takeUnsubmitted() {
+                add([RESPReply](repeating: .failure(.stopping), count: rest.count), of: rest)
+            } else if let group = unanswered.take() {
                 ask(group)
             } else if refused != nil {
                 proposeRefused()
@@ -47,6 +49,10 @@ extension ClientConnection {
         return true
     }
 
+    private mutating func takeUnsubmitted() -> Group? {
+        unanswered.take() ?? refused.take().map { Group(count: $0.writes.count, version: $0.version) }
+    }
+
     /// The command after CLIENT REPLY SKIP runs alone, because only its reply is discarded.
     private mutating func takeNextForGroup(_ io: ConnectionIO) -> ConnectionState.Handling? {
         replies.isMuted && replyMode == .on ? nil : takeNext(io)
@@ -59,6 +65,7 @@ extension ClientConnection {
         _ context: borrowing ShardContext
     ) {
         switch handling {
+        case _ where hasGivenUp && handling.needsCluster: replies.add(.failure(.stopping), state.version)
         case .reply(let reply) where state.meter.runs.last?.id.name == .ping: addAfterMessages(reply)
         case .reply(let reply): replies.add(reply, state.version)
         case .info(let sections): replies.add(service.info(sections: sections), state.version)
@@ -76,7 +83,7 @@ extension ClientConnection {
         case .once(let label, let write):
             state.meter.outcome = .write
             inProgress = Group(count: 1, version: state.version)
-            service.server.propose(label, WriteBatch([write]).bytes, commandCompletion())
+            propose(WriteBatch([write]), as: label)
         case .transaction(let request):
             inProgress = Group(count: 1, version: state.version, transaction: request)
             ask(request)
@@ -113,8 +120,13 @@ extension ClientConnection {
         }
         inProgress = Group(count: batch.count, version: version, mixedWrites: isMixed ? batch.bytes : [])
         inProgress?.proposedBytes = min(batch.bytes.count, Self.proposalBytes)
-        if costlyWrites == 0, !isMixed, requests.take(batch, freesSpace: first.freesSpace, of: myself.slot) { return }
-        service.server.propose(batch.bytes, commandCompletion())
+        let isShareable = costlyWrites == 0 && !isMixed && service.needsNoConversion(batch)
+        if isShareable, requests.take(batch, freesSpace: first.freesSpace, of: myself.slot) { return }
+        propose(batch)
+    }
+
+    func propose(_ batch: WriteBatch, as label: SessionCommand? = nil) {
+        service.propose(batch, as: label) { [myself] in myself.send(.finished($0)) }
     }
 
     /// Proposes the leading run of refused writes that either all free space or all add data.
@@ -127,7 +139,7 @@ extension ClientConnection {
         }
         if !rest.writes.isEmpty { refused = rest }
         inProgress = Group(count: batch.count, version: rest.version)
-        service.server.propose(batch.bytes, commandCompletion())
+        propose(batch)
     }
 
     private mutating func query(_ first: KeyValueRead, _ io: ConnectionIO, _ requests: inout SharedRequests) {
@@ -184,7 +196,8 @@ extension ClientConnection {
             guard service.information.store.clock.aheadMilliseconds != nil else {
                 return finish(.success([.integer(0)]))
             }
-            service.server.propose(TimeRepair.batch, commandCompletion())
+            propose(TimeRepair.batch)
+        case .setSettings(let words): service.proposeSettings(words) { [myself] in myself.send(.finished($0)) }
         case .hash:
             service.server.hashState(
                 StateHashCompletion { [myself] hash in
@@ -202,10 +215,6 @@ extension ClientConnection {
         inProgress = Group(count: 1, version: state.version)
         // As in Redis, the time for which a client is blocked does not count as slow.
         endCommands()
-    }
-
-    func commandCompletion() -> CommandCompletion<KeyValueMachine> {
-        CommandCompletion<KeyValueMachine> { [myself] in myself.send(.finished($0)) }
     }
 
     private func adminCompletion() -> AdminCompletion {

@@ -11,7 +11,7 @@ extension ClientConnection {
             service.read([.watch(keys: keys)]) { [myself] in myself.send(.finished($0)) }
         case .execute(let queue):
             state.meter.outcome = .write
-            service.server.propose(queue.batch.bytes, commandCompletion())
+            propose(queue.batch)
         }
     }
 

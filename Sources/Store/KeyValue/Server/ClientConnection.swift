@@ -8,8 +8,10 @@ enum ClientConnectionMessage: Sendable {
     case socketReady
     /// The commands in progress were applied or have failed.
     case finished(Result<[RESPReply], RaftError>)
-    /// The server stops: answer the commands that have arrived and read nothing more.
-    case endInput
+    /// The server stops.
+    case stop(ClientStop)
+    /// See `ClientStop.awaitQuiet`.
+    case checkQuiet
     /// Close the connection without sending anything more.
     case disconnect
     /// Like `disconnect`, and log the reason.
@@ -82,6 +84,10 @@ struct ClientConnection {
     var parser = RESPParser()
     var state: ConnectionState
     var input = Input.open
+    /// While the server stops: the bytes that had been received at the last check. See `ClientStop.awaitQuiet`.
+    var quietBytes: Int?
+    /// See `ClientStop.giveUp`.
+    var hasGivenUp = false
     var inProgress: Group?
     /// The unanswered part of a query. Resubmitted before `next` runs.
     var unanswered: Group?
@@ -154,7 +160,7 @@ struct ClientConnection {
         let inputBytes = unparsedBytes(io)
         let isDone = advance(io, &requests, context)
         replies.encode(upTo: Self.chunkBytes)
-        if !replies.bytes.isEmpty || !isDone {
+        if !replies.bytes.isEmpty && !holdsReplies || !isDone {
             need = .proceed
         } else if input != .open, inProgress == nil {
             need = .close

@@ -69,11 +69,13 @@ struct ClientShard: Behavior {
             guard let client = find(slot) else { return }
             switch message {
             case .socketReady: client.hasSocketEvents = true
-            case .finished(let result): client.connection.finish(result)
-            case .endInput:
-                // Input that was reported before has arrived, so it is still answered.
-                if exchange(&client.hasSocketEvents, with: false) { _ = client.connection.readInput() }
-                client.connection.endInput()
+            case .finished(let result): if !client.connection.hasGivenUp { client.connection.finish(result) }
+            case .stop(let step):
+                readReported(by: client)
+                client.connection.stop(step, context)
+            case .checkQuiet:
+                readReported(by: client)
+                client.connection.checkQuiet(context)
             case .messagesWaiting: client.connection.hasMessages = true
             case .buffersExpired: client.connection.bufferUse = BufferUse()
             case .readAheadGranted: break
@@ -141,7 +143,7 @@ struct ClientShard: Behavior {
         var start = 0
         for share in shares {
             defer { start += share.count }
-            guard let client = find(share.slot) else { continue }
+            guard let client = find(share.slot), !client.connection.hasGivenUp else { continue }
             switch result {
             case .success(let replies):
                 client.connection.finish(share: replies[(start..<start + share.count).clamped(to: replies.indices)])
@@ -158,6 +160,11 @@ struct ClientShard: Behavior {
             return nil
         }
         return client
+    }
+
+    /// Input that was reported before a step of the stop has arrived, so it is still answered.
+    private func readReported(by client: Client) {
+        if exchange(&client.hasSocketEvents, with: false) { _ = client.connection.readInput() }
     }
 
     private mutating func makeReady(_ client: Client) {

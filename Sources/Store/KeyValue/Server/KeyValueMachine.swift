@@ -27,8 +27,14 @@ package struct KeyValueMachine: StateMachine, CommandStamper, BaselineVersioned 
 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> [RESPReply] {
         if store.listener == nil { store.listener = sharedState.listener }
+        defer { if Self.selectsKeyEvents(command) { sharedState.select(store.keyEvents) } }
         if let probe = sharedState.probe { return try probe.apply(command, to: &store, wantsReplies: wantsResponse) }
-        return try store.apply(batch: command, wantsReplies: wantsResponse)
+        let ahead = wantsResponse ? sharedState.aheadMilliseconds : 0
+        return try store.apply(batch: command, wantsReplies: wantsResponse, ahead: ahead)
+    }
+
+    private static func selectsKeyEvents(_ command: ArraySlice<UInt8>) -> Bool {
+        WriteBatch.firstCode(of: command) == .selectKeyEvents
     }
 
     package func stamp(_ command: UnsafeMutableRawBufferPointer, memoryLimit: MemoryLimit?) {
@@ -40,12 +46,13 @@ package struct KeyValueMachine: StateMachine, CommandStamper, BaselineVersioned 
 
     /// Raise this for each new kind of write, and return it from `requiredVersion`. A new format of snapshots may be
     /// written only after such a write.
-    package static var machineVersion: Int { TimeRepair.version }
+    package static var machineVersion: Int { KeyEventSelection.version }
 
     package static var baselineVersion: Int { TimeRepair.version }
 
     package static func requiredVersion(of command: ArraySlice<UInt8>) -> Int {
-        TimeRepair.isBatch(command) ? TimeRepair.version : 0
+        if selectsKeyEvents(command) { return KeyEventSelection.version }
+        return TimeRepair.isBatch(command) ? TimeRepair.version : 0
     }
 
     package mutating func batchEnded() {
@@ -86,6 +93,8 @@ package struct KeyValueMachine: StateMachine, CommandStamper, BaselineVersioned 
         }
     }
 
+    package func prepareSnapshot() -> Self { self }
+
     package func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
         try store.writeSnapshot(write)
     }
@@ -96,6 +105,8 @@ package struct KeyValueMachine: StateMachine, CommandStamper, BaselineVersioned 
         store = try reader.finish()
         sharedState.probe?.restored(store)
         sharedState.listener?.eventsWereSkipped()
+        // An unchanged selection must not replace one that waits for its admission.
+        if store.keyEvents != sharedState.keyEvents { sharedState.select(store.keyEvents) }
         sharedState.publish(store)
     }
 
@@ -137,10 +148,11 @@ package struct KeyValueMachine: StateMachine, CommandStamper, BaselineVersioned 
         answers.reserveCapacity(query.count)
         var sizeBytes = 0
         let now = store.pairs.deadlines.count == 0 ? nil : sharedState.clock.now
+        let ahead = now == nil ? 0 : sharedState.aheadMilliseconds
         store.prefetch(for: query)
         for read in query {
             if let now, store.dependsOnExpiry(read, now: now) { break }
-            let answer = store.answer(read, now: now ?? 0)
+            let answer = store.answer(read, now: now ?? 0, ahead: ahead)
             let memoryBytes = answer.memoryBytes
             let isTooLong = memoryBytes > ClientLimits.replyBytes && !answer.holds(atMost: ClientLimits.replyBytes)
             answers.append(isTooLong ? .failure(.tooLongReply) : answer)

@@ -30,16 +30,20 @@ package final class KeyValueService: Sendable {
     private let currentSettings: Mutex<ServerSettings>
     /// A copy of the setting, because each command reads it. Relaxed, because it guards no other data.
     private let slowMicroseconds = Atomic<Int>(-1)
+    /// Whether this server has caught up with the log since its start, and so knows the store's time. Acquire and
+    /// release, so that a reader also sees that time.
+    private let hasCaughtUp: Atomic<Bool>
 
     private struct Clients {
+        var keyEventsProposer: ActorRef<KeyEventsProposer.Message>?
         var shards: [ActorRef<ClientShard.Message>] = []
         var lastID: UInt64 = 0
         /// The connections that were admitted and have not closed yet.
         var admittedCount = 0
         /// The clients, by connection ID.
         var connected: [UInt64: ConnectedClient] = [:]
-        /// Set when the server stops. Finished when no client is connected.
-        var untilNoneIsLeft: AsyncStream<Void>.Continuation?
+        /// Set when the server stops. `end` is finished when no client is connected.
+        var stop: (step: ClientStop, end: AsyncStream<Void>.Continuation)?
     }
 
     package init(
@@ -58,6 +62,7 @@ package final class KeyValueService: Sendable {
         readAhead = ReadAheadBudget(limitBytes: maximumInputBytes, stepBytes: ClientLimits.smallInputBytes)
         sendQueues = SendQueueBudget(limitBytes: ClientLimits.sendQueueBytes(within: server.memoryLimit))
         self.onEvent = onEvent
+        hasCaughtUp = Atomic(information.store.probe != nil)
         hub = MessageHub(
             totalLimitBytes: ClientLimits.subscriberBytes(within: server.memoryLimit),
             isRepeatable: information.store.probe != nil
@@ -81,7 +86,11 @@ package final class KeyValueService: Sendable {
         let shards = try (1...shardCount).map { number in
             try system.spawn("clients-\(number)", options: options) { [self] in ClientShard(self) }
         }
-        clients.withLock { $0.shards = shards }
+        let proposer = try system.spawn("key-events", options: options) { [self] in KeyEventsProposer(self) }
+        clients.withLock { clients in
+            clients.shards = shards
+            clients.keyEventsProposer = proposer
+        }
     }
 
     /// Serves the client of a simulation. Returns false if the server has too many clients.
@@ -107,18 +116,19 @@ package final class KeyValueService: Sendable {
         return true
     }
 
-    /// Stops reading from clients, answers the commands that have arrived, then closes the connections.
-    /// - Parameter limit: the longest time to wait. Commands that take longer, for example without a leader, are not
-    ///   answered.
+    /// Answers what the clients have sent, then closes their connections.
+    /// - Parameter limit: the longest time to wait after each `ClientStop`.
     package func finish(within limit: Duration) async {
-        let (noneIsLeft, end) = AsyncStream.makeStream(of: Void.self)
-        let connected = clients.withLock { clients in
-            clients.untilNoneIsLeft = end
-            return Array(clients.connected.values)
+        for step in ClientStop.allCases {
+            let (noneIsLeft, end) = AsyncStream.makeStream(of: Void.self)
+            let connected = clients.withLock { clients in
+                clients.stop = (step, end)
+                return Array(clients.connected.values)
+            }
+            if connected.isEmpty { return }
+            for client in connected { client.address.send(.stop(step)) }
+            await Self.wait(for: noneIsLeft, end, atMost: limit)
         }
-        if connected.isEmpty { return }
-        for client in connected { client.address.send(.endInput) }
-        await Self.wait(for: noneIsLeft, end, atMost: limit)
     }
 
     /// Transfers leadership if this server leads, so that its stop costs no election. Waits at most for `limit`.
@@ -157,15 +167,46 @@ package final class KeyValueService: Sendable {
         )
     }
 
+    /// Whether a batch can be proposed as it is, also as a part of another.
+    func needsNoConversion(_ batch: WriteBatch) -> Bool {
+        !batch.hasAbsoluteDeadline || hasCaughtUp.load(ordering: .acquiring) && information.store.aheadMilliseconds == 0
+    }
+
+    /// Proposes a client's writes. If the store's time is ahead of the time of day, their absolute deadlines are moved
+    /// by as much. Otherwise they would pass early.
+    ///
+    /// A `TimeRepair` would be exact, but is not safe without an operator: if the clock is behind instead, all keys
+    /// would expire early when it is corrected.
+    func propose(
+        _ batch: WriteBatch,
+        as label: SessionCommand? = nil,
+        _ finish: @escaping @Sendable (Result<[RESPReply], RaftError>) -> Void
+    ) {
+        var bytes = batch.bytes
+        if !needsNoConversion(batch) {
+            guard hasCaughtUp.load(ordering: .acquiring) else {
+                return read([.length(key: [])]) { [self] result in
+                    guard case .success = result else { return finish(result) }
+                    hasCaughtUp.store(true, ordering: .releasing)
+                    propose(batch, as: label, finish)
+                }
+            }
+            let ahead = information.store.aheadMilliseconds
+            bytes = WriteBatch(WriteBatch.writes(in: bytes).map { $0.delayingDeadline(by: ahead) ?? $0 }).bytes
+        }
+        let completion = CommandCompletion<KeyValueMachine>(finish)
+        if let label { server.propose(label, bytes, completion) } else { server.propose(bytes, completion) }
+    }
+
     package var clientCount: Int { clients.withLock { $0.connected.count } }
 
     func connectionOpened(_ client: ConnectedClient) {
         statistics.countConnection()
-        let isStopping = clients.withLock { clients in
+        let step = clients.withLock { clients in
             clients.connected[client.id] = client
-            return clients.untilNoneIsLeft != nil
+            return clients.stop?.step
         }
-        if isStopping { client.address.send(.endInput) }
+        if let step { client.address.send(.stop(step)) }
     }
 
     /// - Parameter ids: nil for all clients.
@@ -186,7 +227,7 @@ package final class KeyValueService: Sendable {
         let noneIsLeft = clients.withLock { clients in
             clients.admittedCount -= 1
             clients.connected[id] = nil
-            return clients.connected.isEmpty ? clients.untilNoneIsLeft : nil
+            return clients.connected.isEmpty ? clients.stop?.end : nil
         }
         noneIsLeft?.finish()
     }
@@ -199,7 +240,28 @@ package final class KeyValueService: Sendable {
 // MARK: - Settings and statistics
 
 extension KeyValueService {
-    var settings: ServerSettings { currentSettings.withLock { $0 } }
+    var settings: ServerSettings {
+        var settings = currentSettings.withLock { $0 }
+        settings.keyEvents = hub.keyEvents
+        return settings
+    }
+
+    /// Like `changeSettings`, for a change that includes the cluster's selection of notifications.
+    func proposeSettings(_ words: [Bytes], _ finish: @escaping @Sendable (Result<[RESPReply], RaftError>) -> Void) {
+        var changed = settings
+        do { try changed.set(words) } catch { return finish(.success([.failure(error)])) }
+        propose(WriteBatch([.selectKeyEvents(changed.keyEvents)])) { [self, changed] result in
+            switch result {
+            case .success: break
+            case .failure(.notAdmitted):
+                hub.select(changed.keyEvents, isLocal: true)
+                clients.withLock { $0.keyEventsProposer }?.send(.notAdmitted)
+            case .failure: return finish(result)
+            }
+            do throws(ReplyError) { try changeSettings(words) } catch { return finish(.success([.failure(error)])) }
+            finish(.success([.ok]))
+        }
+    }
 
     /// See `ServerSettings.set`.
     func changeSettings(_ words: [Bytes]) throws(ReplyError) {

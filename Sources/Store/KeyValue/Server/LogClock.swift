@@ -23,7 +23,7 @@ final class LogClock: Sendable {
         return max(timeOfDay, log) / 1000
     }
 
-    /// How early absolute deadlines pass, in milliseconds. Nil if that is within what clocks that agree can cause.
+    /// How far the log is ahead of the time of day, beyond earlier repairs. Nil if clocks that agree can cause that.
     var aheadMilliseconds: Int64? {
         let (timeOfDay, log) = readings
         return log > timeOfDay + 2_000_000 ? (log - timeOfDay) / 1000 : nil

@@ -3,10 +3,13 @@ import ConclaveRaft
 extension RaftError {
     /// The error for a Redis client. After `TIMEOUT` and `UNKNOWN` the outcome is unknown: the command may or may not
     /// be applied, now or later. After any other code this attempt was not and will not be applied.
+    ///
+    /// Redis's own words `CLUSTERDOWN` and `BUSY` would not do. After them, libraries send a whole pipeline again,
+    /// although its later writes may have been applied.
     package var reply: RESPReply {
         switch self {
-        case .notDone(.noLeader): .error("CLUSTERDOWN", "No raft leader")
-        case .notDone(.overloaded): .error("BUSY", "Too many commands wait for the cluster, try again later")
+        case .notDone(.noLeader): .error("NOLEADER", "No raft leader")
+        case .notDone(.overloaded): .error("OVERLOADED", "Too many commands wait for the cluster, try again later")
         case .notDone(.tooLarge): .error("ERR", "The command is too long for an entry of the replicated log")
         case .notDone(.diskFull):
             .error("MISCONF", "The disk of this server, or of most servers, is full: delete keys or free space")

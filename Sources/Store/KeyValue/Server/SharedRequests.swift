@@ -12,6 +12,7 @@ import ConclaveRaft
 /// - Writes that return or copy values are not joined, because an entry has one budget for replies and work.
 /// - More than `groupBytes` or `groupReads` of one connection could leave no space for the small requests of others.
 /// - Reads of all keys, such as `SCAN`, or of more than 64 keys would make the other connections wait.
+/// - Absolute deadlines are not joined while `KeyValueService.propose` must convert them.
 /// - While the server is short of memory or disk space, each request is checked against the space that is left.
 ///
 /// A joined query stops after 1 MB of answers, and before a key whose expiry is overdue. Each connection that got no

@@ -13,6 +13,7 @@ package final class SharedStoreState: Sendable {
         var time: UnixMilliseconds = 0
         var revision: UInt64 = 0
         var listener: (any StoreListener)?
+        var keyEvents = KeyEventSelection()
         var expirer: ActorRef<Expirer.Message>?
         /// The deadline that the expirer waits for.
         var awaitedDeadline = UnixMilliseconds.max
@@ -51,7 +52,25 @@ package final class SharedStoreState: Sendable {
     var listener: (any StoreListener)? { state.withLock { $0.listener } }
 
     /// A store keeps its first listener, so a later one must forward to that.
-    func listen(_ listener: any StoreListener) { state.withLock { $0.listener = listener } }
+    func listen(_ listener: any StoreListener) {
+        state.withLock { state in
+            state.listener = listener
+            listener.select(state.keyEvents)
+        }
+    }
+
+    var keyEvents: KeyEventSelection { state.withLock { $0.keyEvents } }
+
+    /// Calls the listener under the lock, so that `listen` cannot pass it an older selection afterwards.
+    func select(_ keyEvents: KeyEventSelection) {
+        state.withLock { state in
+            state.keyEvents = keyEvents
+            state.listener?.select(keyEvents)
+        }
+    }
+
+    /// What an absolute deadline is converted by. A simulation compares the log with the requests, so it has none.
+    var aheadMilliseconds: Int64 { probe == nil ? clock.aheadMilliseconds ?? 0 : 0 }
 
     /// Returns the first deadline, and whether the log's time has passed it. Wakes `expirer` if an earlier one appears.
     func awaitDeadline(_ expirer: ActorRef<Expirer.Message>) -> (deadline: UnixMilliseconds, isOverdue: Bool)? {

@@ -24,5 +24,7 @@ private final class SkipHidingListener: StoreListener {
 
     func deliver(_ event: StoreEvent) -> Int { listener.deliver(event) }
 
+    func select(_ keyEvents: KeyEventSelection) { listener.select(keyEvents) }
+
     func eventsWereSkipped() {}
 }

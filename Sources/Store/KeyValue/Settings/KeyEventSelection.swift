@@ -2,7 +2,9 @@
 ///
 /// `K` and `E` select the two kinds of channel. The others select events. Letters for events that do not occur here are
 /// accepted, so that a value for Redis works unchanged.
-struct KeyEventSelection: Hashable, Sendable, CustomStringConvertible {
+package struct KeyEventSelection: Hashable, Sendable, CustomStringConvertible {
+    /// The first `machineVersion` of the store that keeps this setting.
+    static let version = 2
     /// The letters that `A` stands for.
     private static let usual = "g$lshzxetda"
     private static let all = usual + "nocKEmSTIV"
@@ -30,8 +32,19 @@ struct KeyEventSelection: Hashable, Sendable, CustomStringConvertible {
         return messages
     }
 
-    var description: String {
+    var text: Bytes { Bytes(text: description) }
+
+    package var description: String {
         let text = Self.all.filter(letters.contains)
         return text.hasPrefix(Self.usual) ? "A\(text.dropFirst(Self.usual.count))" : text
+    }
+}
+
+extension KeyEventSelection: BatchField {
+    func encode(into batch: inout WriteBatch) { batch.put(bytes: text) }
+
+    init(from reader: inout WriteBatchReader) throws(WriteBatchError) {
+        guard let selection = KeyEventSelection(try reader.takeBytes()) else { throw .invalidNumber }
+        self = selection
     }
 }

@@ -1,10 +1,11 @@
-/// The settings of CONFIG GET and CONFIG SET. They belong to one server, and changes last until it restarts.
+/// The settings of CONFIG GET and CONFIG SET. Except for `keyEvents`, they belong to one server, and changes last
+/// until it restarts.
 struct ServerSettings: Hashable, Sendable {
     /// The limit for the data, in bytes. 0 means no limit.
     var maximumMemoryBytes = 0
     var maximumClients = 0
     var port = 0
-    private(set) var keyEvents = KeyEventSelection()
+    var keyEvents = KeyEventSelection()
     /// Commands that take at least this long enter the slow log. -1 turns the log off.
     private(set) var slowMicroseconds = 10_000
     private(set) var slowLogCount = 128
@@ -23,6 +24,11 @@ struct ServerSettings: Hashable, Sendable {
     }
 
     static func has(_ name: Bytes) -> Bool { Name(rawValue: name.keyword) != nil }
+
+    /// Whether a CONFIG SET with these names and values changes `keyEvents`.
+    static func selectsKeyEvents(_ words: [Bytes]) -> Bool {
+        stride(from: 0, to: words.count, by: 2).contains { Name(rawValue: words[$0].keyword) == .keyEvents }
+    }
 
     /// The reply to CONFIG GET. A setting that is asked for by name is returned in the client's spelling.
     func matching(_ patterns: [Bytes]) -> RESPReply {

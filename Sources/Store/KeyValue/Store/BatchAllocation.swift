@@ -38,7 +38,8 @@ struct BatchAllocation {
         case .copy(let key, _, _):
             addPair(valueBytes: store.record(of: key)?.valueCount ?? 0)
             bytes += longestBytes
-        case .delete, .deleteIf, .getAndDelete, .deleteAll, .publish, .read, .requireUnchanged, .repairTime: break
+        case .delete, .deleteIf, .getAndDelete, .deleteAll, .publish, .read, .requireUnchanged: break
+        case .repairTime, .selectKeyEvents: break
         }
     }
 

@@ -126,7 +126,9 @@ extension Expiry: BatchField {
         case .never: batch.put(Code.never)
         case .unchanged: batch.put(Code.unchanged)
         case .after(let milliseconds): batch.put(Code.after, milliseconds)
-        case .at(let deadline): batch.put(Code.at, deadline)
+        case .at(let deadline):
+            batch.put(Code.at, deadline)
+            batch.hasAbsoluteDeadline = true
         }
     }
 

@@ -4,9 +4,10 @@ extension KeyValueStore {
     /// What KEYS and SCAN count in addition to their replies.
     private static let searchEffortBytes = 4 << 20
 
-    /// - Parameter now: the time from which TTL counts, if it is later than the store's. It never decides whether a key
-    ///   exists.
-    package func answer(_ read: KeyValueRead, now: UnixMilliseconds = 0) -> RESPReply {
+    /// - Parameters:
+    ///   - now: the time from which TTL counts, if it is later than the store's. It never decides whether a key exists.
+    ///   - ahead: see `LogClock.aheadMilliseconds`.
+    package func answer(_ read: KeyValueRead, now: UnixMilliseconds = 0, ahead: Int64 = 0) -> RESPReply {
         switch read {
         case .get(let key): .value(value(of: key))
         case .getAll(let keys): .array(keys.map { .value(value(of: $0)) })
@@ -16,7 +17,7 @@ extension KeyValueStore {
         case .count: .integer(Int64(count))
         case .range(let key, let first, let last): .bulk(range(of: key, Int(first), Int(last)))
         case .deadline(let key, let isRelative, let inSeconds):
-            .integer(deadline(of: key, since: isRelative ? max(now, time) : timeShift, inSeconds: inSeconds))
+            .integer(deadline(of: key, since: isRelative ? max(now, time) : timeShift + ahead, inSeconds: inSeconds))
         case .keys(let pattern): keys(matching: pattern)
         case .scan(let cursor, let pattern, let count): scan(from: cursor, pattern, count: count)
         case .randomKey: .value(pairs.randomRecord { !$0.isOverdue(at: time) }.map { Array($0.key)[...] })
@@ -87,6 +88,7 @@ extension KeyValueStore {
     }
 
     private func scan(from cursor: UInt64, _ pattern: Bytes, count: Int64) -> RESPReply {
+        guard Keyspace.knows(cursor: cursor) else { return .failure(.wrongCursor) }
         var keys: [RESPReply] = []
         var matcher = Glob.Matcher(pattern)
         let count = Int(max(1, min(count, Self.scannedKeysLimit)))

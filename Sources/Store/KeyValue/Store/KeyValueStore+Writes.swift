@@ -46,6 +46,9 @@ extension KeyValueStore {
         case .read(let read): return answer(read)
         case .requireUnchanged(let watches): return watches.allSatisfy(isUnchanged) ? .ok : .null
         case .repairTime(let timeOfDay): return .integer(repairTime(timeOfDay: timeOfDay))
+        case .selectKeyEvents(let selection):
+            keyEvents = selection
+            return .ok
         }
     }
 

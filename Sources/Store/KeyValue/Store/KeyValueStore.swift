@@ -15,6 +15,8 @@ package struct KeyValueStore: Sendable {
     package private(set) var time: UnixMilliseconds = 0
     /// How far `time` and all deadlines are ahead of Unix time, in milliseconds. 0 until a `TimeRepair`.
     private(set) var timeShift: Int64 = 0
+    /// The setting `notify-keyspace-events`.
+    var keyEvents = KeyEventSelection()
     /// The limit in the stamp of the current batch.
     private var memoryLimitBytes: Int?
     /// What remains for the current batch.
@@ -46,9 +48,13 @@ package struct KeyValueStore: Sendable {
     var dataBytes: Int { pairs.dataBytes }
 
     /// Applies the writes of an encoded batch in order, up to the first `requireUnchanged` that fails.
-    /// - Parameter wantsReplies: false if no client waits. Then the result is empty.
+    /// - Parameters:
+    ///   - wantsReplies: false if no client waits. Then the result is empty.
+    ///   - ahead: only for the replies to reads. See `LogClock.aheadMilliseconds`.
     /// - Throws: `WriteBatchError` if the payload is not a valid batch. Then nothing has changed.
-    package mutating func apply(batch payload: Bytes, wantsReplies: Bool) throws(WriteBatchError) -> [RESPReply] {
+    package mutating func apply(batch payload: Bytes, wantsReplies: Bool, ahead: Int64 = 0) throws(WriteBatchError)
+        -> [RESPReply]
+    {
         var reader = try WriteBatchReader(payload)
         // Checks the whole batch first, so that a damaged one changes nothing.
         var check = reader
@@ -65,7 +71,8 @@ package struct KeyValueStore: Sendable {
             }
             guard let write = try reader.next() else { break }
             if case .read(let read) = write {
-                if wantsReplies { replies.append(budget.admit(answer(read), effortBytes: effortBytes(of: read))) }
+                guard wantsReplies else { continue }
+                replies.append(budget.admit(answer(read, ahead: ahead), effortBytes: effortBytes(of: read)))
                 continue
             }
             let reply = apply(write)
@@ -99,10 +106,11 @@ package struct KeyValueStore: Sendable {
         return taken
     }
 
-    /// A hash of everything that later writes depend on: the contents, deadlines, revisions and time.
+    /// A hash of everything that later writes depend on: the contents, deadlines, revisions, time and settings.
     /// Reads the whole store.
     package var contentHash: UInt64 {
         var sum = ContentHash.numbers([UInt64(time)] + history.numbers + (timeShift > 0 ? [UInt64(timeShift)] : []))
+        if !keyEvents.text.isEmpty { sum &+= ContentHash.pair(keyEvents.text, []) }
         pairs.forEachInNoOrder {
             sum &+= ContentHash.numbers([ContentHash.pair($0.key, $0.value), $0.revision, UInt64($0.deadline ?? 0)])
         }

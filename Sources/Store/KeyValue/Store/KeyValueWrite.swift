@@ -30,6 +30,8 @@ package enum KeyValueWrite: Hashable, Sendable {
     case requireUnchanged([Watch])
     /// See `TimeRepair`. The reply is the correction in milliseconds.
     case repairTime(timeOfDay: UnixMilliseconds)
+    /// Sets `notify-keyspace-events`. It is alone in its batch.
+    indirect case selectKeyEvents(KeyEventSelection)
 
     /// Whether the write is accepted when memory or disk is nearly full: it deletes, sets a deadline or only reads.
     package var freesSpace: Bool {
@@ -37,7 +39,7 @@ package enum KeyValueWrite: Hashable, Sendable {
         case .delete, .deleteAll, .deleteIf, .getAndDelete, .expire, .getAndExpire, .read, .requireUnchanged: true
         case .set, .extendedSet, .setAll, .setAllIfAbsent, .add, .addFloat, .append, .overwrite: false
         case .rename, .copy, .publish: false
-        case .repairTime: true
+        case .repairTime, .selectKeyEvents: true
         }
     }
 
@@ -58,6 +60,18 @@ package enum KeyValueWrite: Hashable, Sendable {
         case .deleteIf(_, let comparison), .extendedSet(_, _, _, let comparison?, _):
             comparison.isDigest || returnsValues
         default: returnsValues
+        }
+    }
+
+    /// The same write, with an absolute deadline that is later by this time. Nil if it has no such deadline.
+    func delayingDeadline(by milliseconds: Int64) -> KeyValueWrite? {
+        func later(_ deadline: UnixMilliseconds) -> Expiry { .at(min(deadline, .max - milliseconds) + milliseconds) }
+        return switch self {
+        case .extendedSet(let key, let value, let rule, let comparison, .at(let deadline)):
+            .extendedSet(key: key, value: value, rule, comparison, later(deadline))
+        case .expire(let key, .at(let deadline), let conditions): .expire(key: key, later(deadline), conditions)
+        case .getAndExpire(let key, .at(let deadline)): .getAndExpire(key: key, later(deadline))
+        default: nil
         }
     }
 

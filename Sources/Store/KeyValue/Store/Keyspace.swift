@@ -111,11 +111,11 @@ extension Keyspace {
         for shard in shards { try shard.forEachInNoOrder(body) }
     }
 
-    /// Visits about `count` pairs. Returns the next cursor, or 0 at the end.
-    ///
-    /// A cursor of another process means nothing here. It starts the iteration again, so that no key is missed.
+    /// Whether `scan` can continue there. The pairs of another process have another order.
+    static func knows(cursor: UInt64) -> Bool { cursor == 0 || cursor >> markShift == mark }
+
+    /// Visits about `count` pairs from a known cursor. Returns the next cursor, or 0 at the end.
     func scan(from cursor: UInt64, count: Int, _ body: (PairRecord) -> Void) -> UInt64 {
-        let cursor = cursor >> Self.markShift == Self.mark ? cursor : 0
         var shard = Int(cursor >> Self.positionBits) % shards.count
         var position = Int(cursor % (1 << Self.positionBits))
         var pairs = 0

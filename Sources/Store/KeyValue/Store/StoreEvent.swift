@@ -35,6 +35,9 @@ protocol StoreListener: AnyObject, Sendable {
     @discardableResult
     func deliver(_ event: StoreEvent) -> Int
 
+    /// The log or a snapshot has set `notify-keyspace-events`.
+    func select(_ keyEvents: KeyEventSelection)
+
     /// A snapshot has replaced the store, so the events of the entries in it are lost.
     func eventsWereSkipped()
 }

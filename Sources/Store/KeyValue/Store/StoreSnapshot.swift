@@ -11,10 +11,12 @@ package enum StoreSnapshotError: Error, Hashable {
 ///
 /// The first pair describes the store: its deadline is the store's time, and its value is `WriteHistory.numbers`.
 /// Version 1 has no such pair, no revisions and no deadlines. Version 3 has the store's `timeShift` as the first pair's
-/// revision. It is written only after a `TimeRepair`, which all members can read.
+/// revision. It is written only after a `TimeRepair`, which all members can read. Version 4 also has
+/// `keyEvents` as that pair's key, and is written only while some are selected.
 enum StoreSnapshotFormat {
     static let version: UInt8 = 2
     static let shiftedVersion: UInt8 = 3
+    static let notifyingVersion: UInt8 = 4
     static let chunkSizeBytes = 64 << 10
 }
 
@@ -43,10 +45,11 @@ extension UnsafeRawBufferPointer {
 extension KeyValueStore {
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
         var chunk = [timeShift > 0 ? StoreSnapshotFormat.shiftedVersion : StoreSnapshotFormat.version]
+        if !keyEvents.text.isEmpty { chunk = [StoreSnapshotFormat.notifyingVersion] }
         chunk.reserveCapacity(StoreSnapshotFormat.chunkSizeBytes * 2)
         var numbers: [UInt8] = []
         for number in history.numbers { numbers.append(littleEndian: number) }
-        chunk.appendPair([], numbers[...], revision: UInt64(timeShift), deadline: time)
+        chunk.appendPair(keyEvents.text, numbers[...], revision: UInt64(timeShift), deadline: time)
         try pairs.forEachInNoOrder { record in
             chunk.appendPair(record.key, record.value, revision: record.revision, deadline: record.deadline ?? 0)
             guard chunk.count >= StoreSnapshotFormat.chunkSizeBytes else { return }
@@ -64,6 +67,8 @@ struct StoreSnapshotReader {
     private var history: WriteHistory?
     private var time: UnixMilliseconds = 0
     private var timeShift: Int64 = 0
+    /// Nil if the first pair has invalid letters.
+    private var keyEvents: KeyEventSelection? = KeyEventSelection()
     private var isValid = true
     /// The bytes of an incomplete pair.
     private var rest: [UInt8] = []
@@ -75,7 +80,7 @@ struct StoreSnapshotReader {
         var chunk = chunk
         if version == nil {
             guard let version = chunk.first else { return }
-            guard (1...StoreSnapshotFormat.shiftedVersion).contains(version) else { throw .unknownVersion(version) }
+            guard (1...StoreSnapshotFormat.notifyingVersion).contains(version) else { throw .unknownVersion(version) }
             self.version = version
             if version == 1 { history = WriteHistory() }
             chunk = UnsafeRawBufferPointer(rebasing: chunk.dropFirst())
@@ -98,9 +103,11 @@ struct StoreSnapshotReader {
     }
 
     consuming func finish() throws(StoreSnapshotError) -> KeyValueStore {
-        guard isValid else { throw .invalidContent }
+        guard isValid, let keyEvents else { throw .invalidContent }
         guard let history, rest.isEmpty else { throw .truncated }
-        return KeyValueStore(pairs: pairs, history: history, time: time, timeShift: timeShift)
+        var store = KeyValueStore(pairs: pairs, history: history, time: time, timeShift: timeShift)
+        store.keyEvents = keyEvents
+        return store
     }
 
     /// The minimum bytes that the pair still needs. Until its header is complete, counts only the header.
@@ -132,7 +139,8 @@ struct StoreSnapshotReader {
         guard history != nil else {
             history = WriteHistory(numbers: (0..<value.count / 8).map { value.number(UInt64.self, at: 8 * $0) })
             time = deadline
-            if version == StoreSnapshotFormat.shiftedVersion { timeShift = Int64(clamping: revision) }
+            if version != StoreSnapshotFormat.version { timeShift = Int64(clamping: revision) }
+            if version == StoreSnapshotFormat.notifyingVersion { keyEvents = KeyEventSelection(Bytes(key)) }
             return history != nil && time <= BatchStamp.latestTime && timeShift <= time
         }
         let place = pairs.find(key)

@@ -7,14 +7,12 @@
 enum TimeRepair {
     /// The first `machineVersion` of the store with this write.
     static let version = 1
-    static let batch = WriteBatch([.repairTime(timeOfDay: 0)]).bytes
+    static let batch = WriteBatch([.repairTime(timeOfDay: 0)])
 
-    private static let codeOffset = 1 + BatchStamp.sizeBytes
-    private static let fieldOffset = codeOffset + 2
+    private static let fieldOffset = 1 + BatchStamp.sizeBytes + 2
 
     static func isBatch(_ bytes: some RandomAccessCollection<UInt8>) -> Bool {
-        bytes.count == fieldOffset + 8 && bytes.first == WriteBatch.version
-            && bytes.dropFirst(codeOffset).first == WriteBatch.Code.repairTime.rawValue
+        bytes.count == fieldOffset + 8 && WriteBatch.firstCode(of: bytes) == .repairTime
     }
 
     static func stamp(_ batch: UnsafeMutableRawBufferPointer, timeOfDay: UnixMilliseconds) {

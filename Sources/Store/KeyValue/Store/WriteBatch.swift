@@ -11,6 +11,8 @@ package struct WriteBatch: Hashable, Sendable {
     /// The encoded writes. Valid at any time.
     package private(set) var bytes: [UInt8] = []
     package private(set) var count = 0
+    /// Whether a write names a time of day.
+    var hasAbsoluteDeadline = false
 
     /// - Parameter reservingBytes: memory to reserve. The size of the received commands is a good estimate.
     package init(reservingBytes: Int = 0) {
@@ -56,12 +58,19 @@ package struct WriteBatch: Hashable, Sendable {
         case .read(let read): put(Code.read, read)
         case .requireUnchanged(let watches): put(Code.requireUnchanged, watches)
         case .repairTime(let timeOfDay): put(Code.repairTime, TimeRepair.field(timeOfDay))
+        case .selectKeyEvents(let selection): put(Code.selectKeyEvents, selection)
         }
     }
 
     mutating func append(contentsOf other: WriteBatch) {
         count += other.count
+        if other.hasAbsoluteDeadline { hasAbsoluteDeadline = true }
         bytes.append(contentsOf: other.bytes[(1 + BatchStamp.sizeBytes)...])
+    }
+
+    /// The code of the first write of an encoded batch.
+    static func firstCode(of bytes: some RandomAccessCollection<UInt8>) -> Code? {
+        bytes.first == version ? bytes.dropFirst(1 + BatchStamp.sizeBytes).first.flatMap(Code.init(rawValue:)) : nil
     }
 
     mutating func put<each Field: BatchField>(_ fields: repeat each Field) {
@@ -83,7 +92,7 @@ package struct WriteBatch: Hashable, Sendable {
         case add, setAll, append, deleteAll
         case extendedSet = 0x20
         case setAllIfAbsent, addFloat, overwrite, deleteIf, getAndDelete, expire, getAndExpire, rename, copy
-        case publish, read, requireUnchanged, repairTime
+        case publish, read, requireUnchanged, repairTime, selectKeyEvents
 
         /// Bits 0 and 1: the condition. Bit 2: whether to return the old value.
         private static let set: UInt8 = 0x10

@@ -61,6 +61,7 @@ package struct WriteBatchReader: Sendable {
         case .read: return try .read(take())
         case .requireUnchanged: return try .requireUnchanged(take())
         case .repairTime: return try .repairTime(timeOfDay: TimeRepair.timeOfDay(in: take()))
+        case .selectKeyEvents: return try .selectKeyEvents(take())
         case nil: throw .unknownCode(code)
         }
     }

@@ -94,6 +94,7 @@ struct StoreChecker {
         }
         for step in steps {
             if case .read = step { continue }
+            if case .selectKeyEvents = step { continue }
             guard let (ticket, request) = open.removeValue(forKey: [step]) else {
                 return "store model: entry \(keys.revision) has a write that was refused, applied before or never sent"
             }

@@ -1,0 +1,102 @@
+import ConclaveNet
+import ConclaveRaft
+import ConclaveTestSupport
+import Foundation
+import RaftCore
+import RaftTestSupport
+import Testing
+
+@testable import ConclaveKeyValue
+
+@Suite("What real libraries need of the store", .admitted(.realTime), .timeLimit(.minutes(2)))
+struct RealClientTests {
+    @Test("a stop lets a client finish the command that it is sending")
+    func unfinishedCommand() async throws {
+        let cluster = try TestCluster.ofStore(1)
+        let server = await cluster.settledLeader()
+        let client = try RawClient(cluster.clientAddress(server))
+        let idle = try RawClient(cluster.clientAddress(server))
+        try client.send("INCR n\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$4\r\nab")
+        #expect(try await onOwnThread { try client.readLine() + idle.ask("PING") } == ":1\r\n+PONG\r\n")
+        let stop = Task { await cluster.finishClients(of: server, within: .seconds(endlessSeconds)) }
+        #expect(try await onOwnThread { idle.readText() } == "")
+        try client.send("cd\r\nGET k\r\n")
+        #expect(try await onOwnThread { client.readText() } == "+OK\r\n$4\r\nabcd\r\n")
+        await stop.value
+        await cluster.shutdown()
+    }
+
+    @Test("a stop answers the writes that it cannot finish")
+    func unfinishedWrites() async throws {
+        let cluster = try TestCluster.ofStore(3)
+        let leader = await cluster.settledLeader()
+        let client = try RawClient(cluster.clientAddress(leader))
+        for id in cluster.ids where id != leader { await cluster.stop(id) }
+        try client.send("PING\r\nINCR a\r\nGET a\r\nINCR a\r\n")
+        #expect(try await onOwnThread { client.readLine() } == "+PONG\r\n")
+        await cluster.finishClients(of: leader, within: .milliseconds(1))
+        let words = try await onOwnThread { client.readText().split(separator: "\r\n").map { $0.prefix { $0 != " " } } }
+        #expect(words.count == 3 && Set(words).isSubset(of: ["-UNKNOWN", "-TIMEOUT", "-NOLEADER", "-STOPPING"]))
+        await cluster.shutdown()
+    }
+
+    @Test("notifications hold on each server, and after a restart from the log or a snapshot", arguments: [false, true])
+    func notifications(takesSnapshot: Bool) async throws {
+        let cluster = try TestCluster.ofStore(3)
+        let leader = await cluster.settledLeader()
+        let other = try #require(cluster.ids.first { $0 != leader })
+        let writer = try RawClient(cluster.clientAddress(leader))
+        let reader = try RawClient(cluster.clientAddress(other))
+        try await onOwnThread {
+            try writer.insist("CONFIG SET notify-keyspace-events E$")
+            // The leader may have to wait for the versions of its members.
+            while cluster.service(other)?.hub.keyEvents.selectsChannels != true { try reader.insist("DEL a") }
+            if takesSnapshot { try reader.insist("RAFT.SNAPSHOT") }
+        }
+        await cluster.stop(other)
+        try cluster.start(other)
+        let subscriber = try RawClient(cluster.clientAddress(other))
+        try await onOwnThread {
+            try subscriber.insist("SUBSCRIBE __keyevent@0__:set")
+            try writer.insist("SET cart 1")
+            while case let line = subscriber.readLine(), line != "cart\r\n" { try #require(!line.isEmpty) }
+        }
+        await cluster.shutdown()
+    }
+
+    @Test("notifications that were turned on while a founder was missing reach it later")
+    func lateAdmission() async throws {
+        let cluster = try TestCluster.ofStore(3)
+        let first = await cluster.settledLeader()
+        await cluster.stop(first)
+        let client = try RawClient(cluster.clientAddress(await cluster.leader(other: first)))
+        try await onOwnThread { try client.insist("CONFIG SET notify-keyspace-events Ex") }
+        try cluster.start(first)
+        try await onOwnThread {
+            while cluster.service(first)?.hub.keyEvents.selectsChannels != true { try client.insist("DEL a") }
+        }
+        await cluster.shutdown()
+    }
+
+    @Test("absolute deadlines work while the store's time is ahead, also directly after a restart")
+    func storeAhead() async throws {
+        let cluster = try TestCluster.ofStore(1)
+        let server = await cluster.settledLeader()
+        let now = Int64(Date().timeIntervalSince1970)
+        // The next entry takes its stamp from this clock.
+        cluster.service(server)?.information.store.clock.logReached((now + 3600) * 1000, shift: 0)
+        try await onOwnThread { try RawClient(cluster.clientAddress(server)).insist("SET old 1") }
+        await cluster.stop(server)
+        try cluster.start(server)
+        let client = try RawClient(cluster.clientAddress(server))
+        let deadline = now + 600
+        let replies = try await onOwnThread {
+            try client.insist("SET new 1 EXAT \(deadline)")
+            for command in ["MULTI", "EXPIREAT old \(deadline)", "EXEC"] { _ = try client.ask(command) }
+            return try [client.readLine(), client.ask("EXISTS old new"), client.ask("EXPIRETIME new")]
+        }
+        #expect(replies.prefix(2) == [":1\r\n", ":2\r\n"])
+        #expect(abs(try #require(Int64(replies[2].dropFirst().dropLast())) - deadline) < 300)
+        await cluster.shutdown()
+    }
+}
