@@ -86,6 +86,7 @@ private func clientLimits(_ options: NodeOptions) throws -> ClientLimits {
                 + "`ulimit -Hn`"
         )
     }
+    limits.commandTime = .milliseconds(options.resources.requestTimeoutMilliseconds)
     return limits
 }
 

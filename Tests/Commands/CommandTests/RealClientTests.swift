@@ -40,6 +40,32 @@ struct RealClientTests {
         await cluster.shutdown()
     }
 
+    @Test("a write times out while the applier is busy, and its late result answers no other command")
+    func busyApplier() async throws {
+        var limits = ClientLimits()
+        limits.commandTime = .milliseconds(100)
+        let cluster = try TestCluster.ofStore(1, clientLimits: limits)
+        let server = await cluster.settledLeader()
+        let client = try RawClient(cluster.clientAddress(server))
+        let gate = DispatchSemaphore(value: 0)
+        await withCheckedContinuation { continuation in
+            let block = CommandCompletion<KeyValueMachine> { _ in
+                continuation.resume()
+                gate.wait()
+            }
+            cluster.server(server).propose(WriteBatch().bytes, block)
+        }
+        try client.send("INCR a\r\nGET a\r\nINCR a\r\n")
+        let words = try await onOwnThread { (0..<3).map { _ in client.readLine().prefix { $0 != " " } } }
+        gate.signal()
+        #expect(words == ["-TIMEOUT", "-OVERLOADED", "-OVERLOADED"])
+        try await onOwnThread {
+            try client.insist("STRLEN a")
+            #expect(try client.ask("EXISTS a a a") == ":3\r\n")
+        }
+        await cluster.shutdown()
+    }
+
     @Test("notifications hold on each server, and after a restart from the log or a snapshot", arguments: [false, true])
     func notifications(takesSnapshot: Bool) async throws {
         let cluster = try TestCluster.ofStore(3)

@@ -27,8 +27,8 @@ extension ClientConnection {
         while inProgress == nil, io.outgoing.isEmpty, replies.isEncoded, replies.bytes.count < Self.chunkBytes {
             steps += 1
             if steps > Self.stepsPerTurn { return false }
-            if hasGivenUp, let rest = takeUnsubmitted() {
-                add([RESPReply](repeating: .failure(.stopping), count: rest.count), of: rest)
+            if let refusal, let rest = takeUnsubmitted() {
+                add([RESPReply](repeating: refusal, count: rest.count), of: rest)
             } else if let group = unanswered.take() {
                 ask(group)
             } else if refused != nil {
@@ -64,8 +64,8 @@ extension ClientConnection {
         _ requests: inout SharedRequests,
         _ context: borrowing ShardContext
     ) {
+        if let refusal, handling.needsCluster { return refuse(handling, refusal) }
         switch handling {
-        case _ where hasGivenUp && handling.needsCluster: replies.add(.failure(.stopping), state.version)
         case .reply(let reply) where state.meter.runs.last?.id.name == .ping: addAfterMessages(reply)
         case .reply(let reply): replies.add(reply, state.version)
         case .info(let sections): replies.add(service.info(sections: sections), state.version)
@@ -96,6 +96,12 @@ extension ClientConnection {
         }
     }
 
+    private mutating func refuse(_ handling: ConnectionState.Handling, _ refusal: RESPReply) {
+        if case .transaction(.watch(let keys)) = handling { _ = state.transaction.watch(keys, answer: refusal) }
+        state.meter.outcome = .failure
+        replies.add(refusal, state.version)
+    }
+
     private mutating func propose(_ first: KeyValueWrite, _ io: ConnectionIO, _ requests: inout SharedRequests) {
         let version = state.version
         state.meter.outcome = .write
@@ -120,12 +126,14 @@ extension ClientConnection {
         }
         inProgress = Group(count: batch.count, version: version, mixedWrites: isMixed ? batch.bytes : [])
         inProgress?.proposedBytes = min(batch.bytes.count, Self.proposalBytes)
+        inProgress?.isTimedWrite = true
         let isShareable = costlyWrites == 0 && !isMixed && service.needsNoConversion(batch)
         if isShareable, requests.take(batch, freesSpace: first.freesSpace, of: myself.slot) { return }
         propose(batch)
     }
 
-    func propose(_ batch: WriteBatch, as label: SessionCommand? = nil) {
+    mutating func propose(_ batch: WriteBatch, as label: SessionCommand? = nil) {
+        inProgress?.isTimedWrite = batch.bytes.count <= Self.proposalBytes
         service.propose(batch, as: label) { [myself] in myself.send(.finished($0)) }
     }
 

@@ -28,7 +28,7 @@ extension ClientConnection {
     mutating func stop(_ step: ClientStop, _ context: borrowing ShardContext) {
         guard step == .awaitQuiet else {
             endInput()
-            if step == .giveUp { giveUp() }
+            if step == .giveUp { giveUp(.serverStopped, refusing: .failure(.stopping)) }
             return
         }
         let isIdle = Uptime.now.microseconds(since: activity.lastCommandAt) >= Self.idleMicroseconds
@@ -42,21 +42,5 @@ extension ClientConnection {
         if quietBytes == activity.receivedBytes, unparsedBytes(io) == 0 { return endInput() }
         quietBytes = activity.receivedBytes
         context.after(Self.quietTime, send: .client(myself.slot, .checkQuiet))
-    }
-
-    /// The shard discards the results that still arrive.
-    private mutating func giveUp() {
-        hasGivenUp = true
-        if inProgress != nil { finish(.failure(.serverStopped)) }
-    }
-}
-
-extension ConnectionState.Handling {
-    var needsCluster: Bool {
-        switch self {
-        case .write, .read, .once, .transaction, .session, .cluster, .wait: true
-        case .subscription(let change): change.subscribes
-        case .reply, .local, .info, .close, .refuseBrowser: false
-        }
     }
 }

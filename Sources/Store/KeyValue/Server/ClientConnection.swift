@@ -58,6 +58,10 @@ struct ClientConnection {
         var transaction: TransactionRequest?
         /// The size of the proposal, without the excess of one long command.
         var proposedBytes = 0
+        /// Whether it is a write that `ClientLimits.commandTime` applies to. Long ones get more time from the server.
+        var isTimedWrite = false
+        /// When `checkOverdue` has first found it.
+        var foundAt: ActorClock.Instant?
     }
 
     /// The writes of a proposal that was refused for lack of space.
@@ -86,8 +90,8 @@ struct ClientConnection {
     var input = Input.open
     /// While the server stops: the bytes that had been received at the last check. See `ClientStop.awaitQuiet`.
     var quietBytes: Int?
-    /// See `ClientStop.giveUp`.
-    var hasGivenUp = false
+    /// Answers commands instead of the cluster, while the server gives up or an overdue result is still due.
+    var refusal: RESPReply?
     var inProgress: Group?
     /// The unanswered part of a query. Resubmitted before `next` runs.
     var unanswered: Group?

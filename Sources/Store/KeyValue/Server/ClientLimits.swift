@@ -14,6 +14,10 @@ package struct ClientLimits: Hashable, Sendable {
     /// If the server has a password, a client that has not authenticated within this time is disconnected.
     package var authenticationTime = Duration.seconds(10)
 
+    /// After this time, a connection answers a write with `TIMEOUT` itself. The server's own timeout does not cover the
+    /// wait for its applier, as during the replay of a long log.
+    package var commandTime: Duration?
+
     /// How often a server with subscribers checks that it still follows the log.
     package var subscriberCheckInterval = Duration.seconds(3)
 

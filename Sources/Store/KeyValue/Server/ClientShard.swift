@@ -29,6 +29,8 @@ struct ClientShard: Behavior {
         case finished([SharedRequests.Share], Result<[RESPReply], RaftError>)
         /// Take another turn after yielding to other actors.
         case proceed
+        /// See `ClientLimits.commandTime`.
+        case checkOverdue
     }
 
     private final class Client {
@@ -57,6 +59,7 @@ struct ClientShard: Behavior {
     private var ready: [Client] = []
     /// How many of these have had their input read. Between turns, those that the last turn had no time for.
     private var readCount = 0
+    private var isOverdueCheckScheduled = false
 
     init(_ service: KeyValueService) { self.service = service }
 
@@ -69,7 +72,7 @@ struct ClientShard: Behavior {
             guard let client = find(slot) else { return }
             switch message {
             case .socketReady: client.hasSocketEvents = true
-            case .finished(let result): if !client.connection.hasGivenUp { client.connection.finish(result) }
+            case .finished(let result): if !client.connection.discardsResult() { client.connection.finish(result) }
             case .stop(let step):
                 readReported(by: client)
                 client.connection.stop(step, context)
@@ -88,6 +91,7 @@ struct ClientShard: Behavior {
             makeReady(client)
         case .finished(let shares, let result): finish(shares, result)
         case .proceed: break
+        case .checkOverdue: checkOverdue(context)
         }
     }
 
@@ -98,6 +102,7 @@ struct ClientShard: Behavior {
         for position in 0..<count { endTurn(of: ready[position], context) }
         ready.removeFirst(count)
         readCount -= count
+        if count > 0 { scheduleOverdueCheck(context) }
         if !ready.isEmpty { context.myself.send(.proceed) }
     }
 
@@ -143,13 +148,32 @@ struct ClientShard: Behavior {
         var start = 0
         for share in shares {
             defer { start += share.count }
-            guard let client = find(share.slot), !client.connection.hasGivenUp else { continue }
+            guard let client = find(share.slot), !client.connection.discardsResult() else { continue }
             switch result {
             case .success(let replies):
                 client.connection.finish(share: replies[(start..<start + share.count).clamped(to: replies.indices)])
             case .failure: client.connection.finish(result)
             }
             makeReady(client)
+        }
+    }
+
+    // MARK: Overdue commands
+
+    /// One timer serves all connections, so a command costs no timer and no reading of the clock.
+    private mutating func scheduleOverdueCheck(_ context: borrowing Context<Message>) {
+        guard !isOverdueCheckScheduled, let limit = service.limits.commandTime else { return }
+        isOverdueCheckScheduled = true
+        context.after(min(limit / 25, .milliseconds(100)), send: .checkOverdue)
+    }
+
+    private mutating func checkOverdue(_ context: borrowing Context<Message>) {
+        isOverdueCheckScheduled = false
+        guard let limit = service.limits.commandTime else { return }
+        let now = context.now
+        for case let client? in clients where client.connection.inProgress != nil {
+            if client.connection.checkOverdue(now: now, limit: limit) { makeReady(client) }
+            if client.connection.inProgress?.foundAt != nil { scheduleOverdueCheck(context) }
         }
     }
 
