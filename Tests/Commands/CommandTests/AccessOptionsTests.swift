@@ -40,6 +40,12 @@ import Testing
         }
     }
 
+    @Test("without a cluster secret, the password protects the peer port")
+    func passwordAsSecret() throws {
+        let access = try AccessOptions(ScannedArguments(["--password-file", file], subcommand: .cluster))
+        #expect(access.clusterSecret == Secret("sesame".utf8))
+    }
+
     @Test("a server finds its addresses, or says which option is missing")
     func addresses() {
         let cases = [

@@ -19,7 +19,7 @@ extension AccessOptions {
         OptionSpec(
             name: "--cluster-secret-file",
             placeholder: "FILE",
-            help: "the file with the secret that servers authenticate with"
+            help: "the file with the servers' secret (default: the password)"
         ),
         OptionSpec(
             name: "--old-secret-file",
@@ -61,7 +61,7 @@ extension AccessOptions {
         encryption = try LinkEncryption(arguments, default: encryption)
 
         func refusal(_ message: String) -> UsageError { UsageError(message: message, subcommand: arguments.subcommand) }
-        if oldClusterSecretFile != nil, clusterSecretFile == nil {
+        if oldClusterSecretFile != nil, clusterSecretFile == nil, passwordFile == nil {
             throw refusal("--old-secret-file needs the new secret too. Pass --cluster-secret-file FILE")
         }
         if let flaw = encryptionFlaw { throw refusal("\(flaw). To make a secret: \(SecretFile.recipe("FILE"))") }

@@ -17,7 +17,8 @@ package struct AccessOptions: Equatable {
     package static var defaults: Self { Self() }
 
     package var password: Secret? { passwordFile?.secret }
-    var clusterSecret: Secret? { clusterSecretFile?.secret }
+    /// Without any secret, a local program could pose as a server, and so avoid the password.
+    var clusterSecret: Secret? { clusterSecretFile?.secret ?? password }
 
     /// The address at which a program on this machine reaches `port`.
     package func localAddress(port: UInt16) -> SocketAddress {
@@ -51,11 +52,8 @@ package struct AccessOptions: Equatable {
                 warnings.append("\(file.path) is too short. To make a longer secret: \(SecretFile.recipe("FILE"))")
             }
         }
-        if password != nil, password == clusterSecret {
+        if password != nil, password == clusterSecretFile?.secret {
             warnings.append("the password is also the cluster secret, so a client can pose as a server. Change one")
-        }
-        if password != nil, clusterSecret == nil {
-            warnings.append("the password does not protect the peer port. Pass --cluster-secret-file too")
         }
         if oldClusterSecretFile != nil {
             warnings.append(
