@@ -43,6 +43,8 @@ extension IndexedStateMachine {
 ///     }
 ///
 ///     func answer(_ query: Query) -> Letter? { unsent.first }
+///
+///     func prepareSnapshot() -> Self { self }
 /// }
 /// ```
 ///

@@ -40,7 +40,7 @@ struct RealClientTests {
         await cluster.shutdown()
     }
 
-    @Test("a write times out while the applier is busy, and its late result answers no other command")
+    @Test("a write times out behind a busy applier, and its late result is discarded")
     func busyApplier() async throws {
         var limits = ClientLimits()
         limits.commandTime = .milliseconds(100)
@@ -66,7 +66,10 @@ struct RealClientTests {
         await cluster.shutdown()
     }
 
-    @Test("notifications hold on each server, and after a restart from the log or a snapshot", arguments: [false, true])
+    @Test(
+        "notifications hold on each server, and after a restart",
+        arguments: [false, true]
+    )
     func notifications(takesSnapshot: Bool) async throws {
         let cluster = try TestCluster.ofStore(3)
         let leader = await cluster.settledLeader()
@@ -104,7 +107,7 @@ struct RealClientTests {
         await cluster.shutdown()
     }
 
-    @Test("absolute deadlines work while the store's time is ahead, also directly after a restart")
+    @Test("absolute deadlines work after a restart of a store whose time is ahead")
     func storeAhead() async throws {
         let cluster = try TestCluster.ofStore(1)
         let server = await cluster.settledLeader()
