@@ -86,7 +86,7 @@ private struct FirstWins: DurableBehavior {
         let actors = try #require(servers.program(on: NodeID(1)))
         _ = try simulation.run { try await actors.ask("a") { .start(keepsJobs: keepsJobs, $0) } }
         try simulation.advance(by: .seconds(5))
-        #expect(try servers.state(of: FirstWins.self, key: "a")?.lateCount == (keepsJobs ? 7 : nil))
+        #expect(try servers.state(of: FirstWins.self, key: "a")?.lateCount == (keepsJobs ? 7 : 0))
     }
 
     @Test("a job that ends before a large deletion reaches it has no outcome", .proves("job-9"))

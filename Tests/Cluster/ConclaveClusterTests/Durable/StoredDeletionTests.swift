@@ -64,12 +64,16 @@ import Testing
     @Test("the format begins only when all members have it, and turns run meanwhile")
     func absentMember() throws {
         let simulation = Simulation(seed: 1)
-        let servers = try SimulatedActorCluster(simulation, servers: 3) { try $0.host(Journal.self) }
+        let servers = try SimulatedActorCluster(simulation, servers: 3) { $0.id }
+        try simulation.advance(by: .seconds(3))
         servers.kill(NodeID(3))
         try simulation.advance(by: .seconds(10))
-        let journals = try #require(servers.program(on: NodeID(1)))
-        let view = try #require(servers.cluster(on: NodeID(1))).replica.view
-        #expect(try simulation.run { try await journals.ask("a") { .init(steps: [.append(1)], reply: $0) } } == [1])
+        let cluster = try #require(servers.cluster(on: NodeID(1)))
+        let view = cluster.replica.view
+        let entries = try simulation.run {
+            try await cluster.host(Journal.self).ask("a") { .init(steps: [.append(1)], reply: $0) }
+        }
+        #expect(entries == [1])
         #expect(view.content.shards.version == .automatic)
         try servers.restart(NodeID(3))
         try simulation.advance(by: .seconds(5))

@@ -81,6 +81,7 @@ private struct Porter: DurableBehavior {
         let servers = try SimulatedActorCluster(simulation, servers: 1, options: { $0.durable.inboxLimit = 2 }) {
             try $0.host(Porter.self)
         }
+        try simulation.advance(by: .seconds(3))
         let porters = try #require(servers.program(on: NodeID(1)))
         for _ in 0..<10 { _ = try simulation.run { try await porters.ask("p") { $0 } } }
     }
@@ -114,6 +115,7 @@ private struct Porter: DurableBehavior {
             if isUpgraded.value { try cluster.host(Door.self) } else { try cluster.host(OldDoor.self) }
             return try cluster.host(Porter.self)
         }
+        try simulation.advance(by: .seconds(3))
         let porters = try #require(servers.program(on: NodeID(1)))
         let directory = try #require(servers.cluster(on: NodeID(1))).durableActors
         func listed() throws -> [DurableDirectory.SetAsideMessage] {
@@ -127,7 +129,7 @@ private struct Porter: DurableBehavior {
         #expect(message.keepsPlace && message.reason.contains("Later stored messages wait behind it"))
         try simulation.run { try await directory.retry(message) }
         try simulation.advance(by: .seconds(1))
-        #expect(try listed() == [message] && servers.state(of: OldDoor.self, key: "front") == nil)
+        #expect(try listed() == [message] && servers.state(of: OldDoor.self, key: "front")?.visitors == 0)
         let inbox = try simulation.run { try await directory.actor("front", of: Door.kind).inbox }
         #expect(inbox.map { $0.setAsideReason != nil } == [true, false])
         if discards {
