@@ -232,7 +232,8 @@ distributed actor Greeter {
             own.broadcast()
             for id in all.map(\.id) {
                 let other = try #require(branches.value[id])
-                sums.value[id, default: 0] += own.isUpgraded && other.isUpgraded ? 9 : 10
+                // An old cart refuses a message with a discount.
+                sums.value[id, default: 0] += own.isUpgraded ? (other.isUpgraded ? 9 : 0) : 10
                 // A local actor can be found only with its own type.
                 let caller = id == cluster.id ? all[(stage + 1) % 3] : cluster
                 let cart = try await caller.find("carts/\(id)", of: Cart.Message.self)
