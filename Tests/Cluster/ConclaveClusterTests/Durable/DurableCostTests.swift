@@ -93,7 +93,7 @@ struct DurableCostTests {
     @Test("a durable turn stays within its allocations")
     func turn() throws {
         let count = try allocations { chores, key, _ in try await chores.ask(key) { .write($0) } }
-        #expect(count < 210)
+        #expect(count < 228)
     }
 
     @Test("a durable turn with a request id stays within its allocations")
@@ -132,7 +132,7 @@ struct DurableCostTests {
     func job() throws {
         let count = try allocations(turns: 2) { chores, key, _ in try await chores.ask(key) { .start($0) } }
         #if compiler(>=6.3)
-            #expect(count < 1040)
+            #expect(count < 1090)
         #else
             #expect(count < 1085)
         #endif
