@@ -72,9 +72,10 @@ struct BlockedOutputTests {
             "import Glibc",
             "import Darwin", "import Musl",
         ]
-        // These files need JSON, a backup's file, the time of day or `LocalizedError`.
+        // These files need JSON, a backup's file, the time of day, the machine's memory or `LocalizedError`.
         let importers = [
             "CodableStateMachine", "MachineJSON", "WatchedDecoder", "RaftNode+Operations", "AgreedClock", "ErrorTexts",
+            "AvailableMemory",
         ]
         var count = 0
         for module in ["RaftCore", "ConclaveRaft"] {

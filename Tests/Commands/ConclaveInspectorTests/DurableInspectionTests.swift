@@ -213,8 +213,7 @@ struct DurableInspectionTests {
         #expect(try !dry.done && viewer().code(target + "&plan=1", method: "POST") == 409)
         let made = try post("&plan=\(dry.plan.id)")
         try simulation.advance(by: .milliseconds(10))
-        let steps = dry.plan.description.replacing("\n", with: "; ")
-        let repetitions = log.lines.withLock { $0.count { $0.contains(steps) } }
+        let repetitions = log.lines.withLock { $0.count { $0.contains("in plan \(dry.plan.id): ") } }
         #expect(made.done && made.plan == dry.plan && repetitions == 1)
         return dry.plan.steps.map(\.action)
     }

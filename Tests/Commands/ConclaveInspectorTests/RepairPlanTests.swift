@@ -110,7 +110,7 @@ struct RepairPlanTests {
         }
         while servers.program(on: NodeID(1)) == nil { try simulation.advance(by: .milliseconds(1)) }
         let repairs = try #require(servers.cluster(on: NodeID(1))).durableRepairs
-        let lines = (0..<1000).map { #"{"key":"\#($0)","version":0,"state":1}"# }
+        let lines = (0..<1000).map { #"{"key":"\#($0)","version":0,"state":{"size":200000}}"# }
         let error = #expect(throws: ClusterError.self) {
             try simulation.run {
                 var upload = try StateImport(
@@ -182,10 +182,21 @@ private struct Bulky: DurableBehavior {
     static let kind = "bulky"
     static let version = 1
 
-    init() {}
-    init(from decoder: any Decoder) {}
+    private enum CodingKeys: CodingKey { case size, padding }
 
-    func encode(to encoder: any Encoder) throws { try String(repeating: "x", count: 200_000).encode(to: encoder) }
+    var size = 0
+
+    init() {}
+
+    init(from decoder: any Decoder) throws {
+        size = try decoder.container(keyedBy: CodingKeys.self).decode(Int.self, forKey: .size)
+    }
+
+    func encode(to encoder: any Encoder) throws {
+        var fields = encoder.container(keyedBy: CodingKeys.self)
+        try fields.encode(size, forKey: .size)
+        try fields.encode(String(repeating: "x", count: size), forKey: .padding)
+    }
 
     mutating func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
