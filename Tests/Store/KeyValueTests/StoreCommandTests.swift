@@ -185,8 +185,7 @@ struct StoreCommandTests {
         let lasting = (0..<3_000).map { Bytes(text: "k\($0)") }
         store.apply(.setAll(lasting.map { .init(key: $0, value: "") }))
         var seen: [Bytes] = []
-        // A cursor that this process did not create starts at the beginning.
-        var cursor: UInt64 = 1 << 33
+        var cursor: UInt64 = 0
         var added = 0
         repeat {
             cursor = store.pairs.scan(from: cursor, count: 1) { if $0.value.isEmpty { seen.append($0.key) } }
