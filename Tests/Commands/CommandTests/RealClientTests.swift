@@ -26,6 +26,23 @@ struct RealClientTests {
         await cluster.shutdown()
     }
 
+    @Test("a stop refuses the rest of a long pipeline, instead of cutting it off")
+    func longPipeline() async throws {
+        let cluster = try TestCluster.ofStore(1)
+        let server = await cluster.settledLeader()
+        let service = try #require(cluster.service(server))
+        let client = try RawClient(cluster.clientAddress(server))
+        let half = String(repeating: "x", count: 100_000)
+        try await onOwnThread { try client.send("INCR n\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$200000\r\n" + half) }
+        #expect(try await onOwnThread { client.readLine() } == ":1\r\n")
+        while service.countUnfinished(0) < half.utf8.count { await Task.yield() }
+        await cluster.finishClients(of: server, within: .milliseconds(1))
+        try await onOwnThread { try client.send(half + "\r\nINCR n\r\n") }
+        let words = try await onOwnThread { client.readText().split(separator: "\r\n").map { $0.prefix { $0 != " " } } }
+        #expect(words == ["-STOPPING", "-STOPPING"])
+        await cluster.shutdown()
+    }
+
     @Test("a stop answers the writes that it cannot finish")
     func unfinishedWrites() async throws {
         let cluster = try TestCluster.ofStore(3)

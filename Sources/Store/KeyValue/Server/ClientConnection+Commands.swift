@@ -64,7 +64,7 @@ extension ClientConnection {
         _ requests: inout SharedRequests,
         _ context: borrowing ShardContext
     ) {
-        if let refusal, handling.needsCluster { return refuse(handling, refusal) }
+        if let refusal = refusal ?? stopRefusal, handling.needsCluster { return refuse(handling, refusal) }
         switch handling {
         case .reply(let reply) where state.meter.runs.last?.id.name == .ping: addAfterMessages(reply)
         case .reply(let reply): replies.add(reply, state.version)

@@ -90,6 +90,10 @@ struct ClientConnection {
     var input = Input.open
     /// While the server stops: the bytes that had been received at the last check. See `ClientStop.awaitQuiet`.
     var quietBytes: Int?
+    /// The bytes that had been received when the stop began.
+    var bytesBeforeStop = 0
+    /// Answers the rest of a pipeline that outlasts the first step of a stop. Commands that have begun still finish.
+    var stopRefusal: RESPReply?
     /// Answers commands instead of the cluster, while the server gives up or an overdue result is still due.
     var refusal: RESPReply?
     var inProgress: Group?
