@@ -145,4 +145,24 @@ struct RealClientTests {
         #expect(abs(try #require(Int64(replies[2].dropFirst().dropLast())) - deadline) < 300)
         await cluster.shutdown()
     }
+
+    @Test("a restarted follower converts deadlines by the leader's time")
+    func idleStoreAhead() async throws {
+        let cluster = try TestCluster.ofStore(3)
+        let leader = await cluster.settledLeader()
+        let other = try #require(cluster.ids.first { $0 != leader })
+        await cluster.stop(other)
+        try cluster.start(other)
+        let client = try RawClient(cluster.clientAddress(other))
+        try await onOwnThread { try client.insist("STRLEN cart") }
+        let now = Int64(Date().timeIntervalSince1970)
+        // No entry shows the follower this time.
+        cluster.service(leader)?.information.store.clock.logReached((now + 3600) * 1000, shift: 0)
+        let reply = try await onOwnThread {
+            try client.insist("SET cart 1 EXAT \(now + 600)")
+            return try client.ask("EXISTS cart")
+        }
+        #expect(reply == ":1\r\n")
+        await cluster.shutdown()
+    }
 }

@@ -182,20 +182,35 @@ package final class KeyValueService: Sendable {
         as label: SessionCommand? = nil,
         _ finish: @escaping @Sendable (Result<[RESPReply], RaftError>) -> Void
     ) {
-        var bytes = batch.bytes
-        if !needsNoConversion(batch) {
-            guard hasCaughtUp.load(ordering: .acquiring) else {
-                return read([.length(key: [])]) { [self] result in
-                    guard case .success = result else { return finish(result) }
-                    hasCaughtUp.store(true, ordering: .releasing)
-                    propose(batch, as: label, finish)
-                }
-            }
+        guard !needsNoConversion(batch) else { return submit(batch.bytes, as: label, finish) }
+        learnTime { [self] result in
+            guard case .success = result else { return finish(result) }
+            hasCaughtUp.store(true, ordering: .releasing)
             let ahead = information.store.aheadMilliseconds
-            bytes = WriteBatch(WriteBatch.writes(in: bytes).map { $0.delayingDeadline(by: ahead) ?? $0 }).bytes
+            let writes = WriteBatch.writes(in: batch.bytes).map { $0.delayingDeadline(by: ahead) ?? $0 }
+            submit(WriteBatch(writes).bytes, as: label, finish)
         }
+    }
+
+    private func submit(
+        _ bytes: [UInt8],
+        as label: SessionCommand?,
+        _ finish: @escaping @Sendable (Result<[RESPReply], RaftError>) -> Void
+    ) {
         let completion = CommandCompletion<KeyValueMachine>(finish)
         if let label { server.propose(label, bytes, completion) } else { server.propose(bytes, completion) }
+    }
+
+    /// A restarted server's clock continues from the last entry, however old that is. So only a new entry shows the
+    /// leader's time.
+    private func learnTime(_ finish: @escaping @Sendable (Result<[RESPReply], RaftError>) -> Void) {
+        let nothing = KeyValueRead.length(key: [])
+        let completion = CommandCompletion<KeyValueMachine> { [self] result in
+            guard case .success = result else { return finish(result) }
+            // The clock follows the entry only after this call, but before a read.
+            read([nothing], finish)
+        }
+        server.propose(WriteBatch([.read(nothing)]).bytes, completion)
     }
 
     package var clientCount: Int { clients.withLock { $0.connected.count } }
