@@ -119,7 +119,27 @@ struct RealClientTests {
         try await onOwnThread { try client.insist("CONFIG SET notify-keyspace-events Ex") }
         try cluster.start(first)
         try await onOwnThread {
-            while cluster.service(first)?.hub.keyEvents.selectsChannels != true { try client.insist("DEL a") }
+            while cluster.service(first)?.information.store.keyEvents.selectsChannels != true {
+                try client.insist("DEL a")
+            }
+        }
+        await cluster.shutdown()
+    }
+
+    @Test("notifications hold on each server and after a restart, with a founder down")
+    func missingFounder() async throws {
+        let cluster = try TestCluster.ofStore(3)
+        let first = await cluster.settledLeader()
+        await cluster.stop(first)
+        let leader = await cluster.leader(other: first)
+        let other = try #require(cluster.ids.first { $0 != first && $0 != leader })
+        let writer = try RawClient(cluster.clientAddress(leader))
+        try await onOwnThread { try writer.insist("CONFIG SET notify-keyspace-events Ex") }
+        for _ in 0..<2 {
+            try await onOwnThread { try RawClient(cluster.clientAddress(other)).insist("STRLEN a") }
+            #expect(cluster.service(other)?.hub.keyEvents.description == "xE")
+            await cluster.stop(other)
+            try cluster.start(other)
         }
         await cluster.shutdown()
     }

@@ -28,6 +28,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper, BaselineVersioned 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> [RESPReply] {
         if store.listener == nil { store.listener = sharedState.listener }
         defer { if Self.selectsKeyEvents(command) { sharedState.select(store.keyEvents) } }
+        if let selection = KeyEventSelection.announced(by: command) { sharedState.announce(selection) }
         if let probe = sharedState.probe { return try probe.apply(command, to: &store, wantsReplies: wantsResponse) }
         let ahead = wantsResponse ? sharedState.aheadMilliseconds : 0
         return try store.apply(batch: command, wantsReplies: wantsResponse, ahead: ahead)

@@ -35,7 +35,6 @@ package final class KeyValueService: Sendable {
     private let hasCaughtUp: Atomic<Bool>
 
     private struct Clients {
-        var keyEventsProposer: ActorRef<KeyEventsProposer.Message>?
         var shards: [ActorRef<ClientShard.Message>] = []
         var lastID: UInt64 = 0
         /// The connections that were admitted and have not closed yet.
@@ -87,10 +86,8 @@ package final class KeyValueService: Sendable {
             try system.spawn("clients-\(number)", options: options) { [self] in ClientShard(self) }
         }
         let proposer = try system.spawn("key-events", options: options) { [self] in KeyEventsProposer(self) }
-        clients.withLock { clients in
-            clients.shards = shards
-            clients.keyEventsProposer = proposer
-        }
+        information.store.sendAnnouncements(to: proposer)
+        clients.withLock { $0.shards = shards }
     }
 
     /// Serves the client of a simulation. Returns false if the server has too many clients.
@@ -265,16 +262,15 @@ extension KeyValueService {
     func proposeSettings(_ words: [Bytes], _ finish: @escaping @Sendable (Result<[RESPReply], RaftError>) -> Void) {
         var changed = settings
         do { try changed.set(words) } catch { return finish(.success([.failure(error)])) }
-        propose(WriteBatch([.selectKeyEvents(changed.keyEvents)])) { [self, changed] result in
-            switch result {
-            case .success: break
-            case .failure(.notAdmitted):
-                hub.select(changed.keyEvents, isLocal: true)
-                clients.withLock { $0.keyEventsProposer }?.send(.notAdmitted)
-            case .failure: return finish(result)
-            }
+        let selection = changed.keyEvents
+        let changeRest: @Sendable (Result<[RESPReply], RaftError>) -> Void = { [self] result in
+            guard case .success = result else { return finish(result) }
             do throws(ReplyError) { try changeSettings(words) } catch { return finish(.success([.failure(error)])) }
             finish(.success([.ok]))
+        }
+        propose(WriteBatch([.selectKeyEvents(selection)])) { [self] result in
+            guard case .failure(.notAdmitted) = result else { return changeRest(result) }
+            server.propose(selection.announcement.bytes, CommandCompletion<KeyValueMachine>(changeRest))
         }
     }
 

@@ -14,6 +14,9 @@ package final class SharedStoreState: Sendable {
         var revision: UInt64 = 0
         var listener: (any StoreListener)?
         var keyEvents = KeyEventSelection()
+        /// Holds instead of `keyEvents`, until the store has it. See `KeyEventSelection.announcement`.
+        var announcedKeyEvents: KeyEventSelection?
+        var keyEventsProposer: ActorRef<KeyEventsProposer.Message>?
         var expirer: ActorRef<Expirer.Message>?
         /// The deadline that the expirer waits for.
         var awaitedDeadline = UnixMilliseconds.max
@@ -55,7 +58,7 @@ package final class SharedStoreState: Sendable {
     func listen(_ listener: any StoreListener) {
         state.withLock { state in
             state.listener = listener
-            listener.select(state.keyEvents)
+            listener.select(state.announcedKeyEvents ?? state.keyEvents)
         }
     }
 
@@ -65,8 +68,26 @@ package final class SharedStoreState: Sendable {
     func select(_ keyEvents: KeyEventSelection) {
         state.withLock { state in
             state.keyEvents = keyEvents
+            state.announcedKeyEvents = nil
             state.listener?.select(keyEvents)
         }
+    }
+
+    var announcedKeyEvents: KeyEventSelection? { state.withLock { $0.announcedKeyEvents } }
+
+    func announce(_ keyEvents: KeyEventSelection) {
+        let proposer: ActorRef<KeyEventsProposer.Message>? = state.withLock { state in
+            state.announcedKeyEvents = keyEvents
+            state.listener?.select(keyEvents)
+            return state.keyEventsProposer
+        }
+        proposer?.send(.announced)
+    }
+
+    /// Tells `proposer` of each announcement, also of one that was applied before this call.
+    func sendAnnouncements(to proposer: ActorRef<KeyEventsProposer.Message>) {
+        state.withLock { $0.keyEventsProposer = proposer }
+        if announcedKeyEvents != nil { proposer.send(.announced) }
     }
 
     /// What an absolute deadline is converted by. A simulation compares the log with the requests, so it has none.

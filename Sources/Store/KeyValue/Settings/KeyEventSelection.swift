@@ -40,6 +40,22 @@ package struct KeyEventSelection: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
+// The log admits its first `selectKeyEvents` only when every member is known to read it. Until then, an announcement
+// brings the selection to all servers. It consists of two reads, so it changes no store, and each build can apply it.
+extension KeyEventSelection {
+    private static var announcementMark: KeyValueWrite { .read(.length(key: Bytes(text: "notify-keyspace-events"))) }
+
+    /// No other batch begins with two reads.
+    var announcement: WriteBatch { WriteBatch([Self.announcementMark, .read(.length(key: text))]) }
+
+    static func announced(by batch: Bytes) -> KeyEventSelection? {
+        guard WriteBatch.firstCode(of: batch) == .read, let steps = try? WriteBatchReader.all(batch) else { return nil }
+        guard steps.count == 2, steps[0] == announcementMark else { return nil }
+        guard case .read(.length(let letters)) = steps[1] else { return nil }
+        return KeyEventSelection(letters)
+    }
+}
+
 extension KeyEventSelection: BatchField {
     func encode(into batch: inout WriteBatch) { batch.put(bytes: text) }
 

@@ -1,13 +1,13 @@
 import Conclave
 import ConclaveRaft
 
-/// Proposes this server's `notify-keyspace-events` until the log has a selection.
+/// Proposes an announced `notify-keyspace-events` until the store has it.
 ///
 /// The cluster admits its first selection only when every member is known to read it. While one is down or has an older
-/// build, a selection holds for its own server.
+/// build, servers know the selection only from its announcement, which no snapshot keeps.
 struct KeyEventsProposer: Behavior {
     enum Message: RoutineMessage, Sendable {
-        case notAdmitted
+        case announced
         case retry
     }
 
@@ -17,13 +17,16 @@ struct KeyEventsProposer: Behavior {
     init(_ service: KeyValueService) { self.service = service }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        if case .notAdmitted = message, isRetrying { return }
-        let selection = service.hub.localKeyEvents
-        isRetrying = selection != nil
-        guard let selection else { return }
-        // The hub shows the result.
-        let batch = WriteBatch([.selectKeyEvents(selection)])
-        service.server.propose(batch.bytes, CommandCompletion<KeyValueMachine> { _ in })
+        if case .announced = message, isRetrying { return }
+        let service = service
+        isRetrying = service.information.store.announcedKeyEvents != nil
+        guard isRetrying else { return }
+        // The read comes first, because a server that replays its log may not know a later selection yet.
+        service.read([.length(key: [])]) { result in
+            guard case .success = result, let selection = service.information.store.announcedKeyEvents else { return }
+            let batch = WriteBatch([.selectKeyEvents(selection)])
+            service.server.propose(batch.bytes, CommandCompletion<KeyValueMachine> { _ in })
+        }
         context.after(.seconds(1), send: .retry)
     }
 }

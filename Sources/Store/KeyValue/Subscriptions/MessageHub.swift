@@ -9,8 +9,6 @@ final class MessageHub: StoreListener {
     private struct State {
         var table: SubscriptionTable
         var keyEvents = KeyEventSelection()
-        /// Whether the log lacks `keyEvents`. See `KeyEventsProposer`.
-        var areKeyEventsLocal = false
         /// The connected clients that have ever subscribed or unsubscribed.
         var addresses: [UInt64: ClientAddress] = [:]
         /// Set while the watchdog waits for a subscriber.
@@ -46,22 +44,13 @@ final class MessageHub: StoreListener {
         }
     }
 
-    func select(_ keyEvents: KeyEventSelection) { select(keyEvents, isLocal: false) }
+    func select(_ keyEvents: KeyEventSelection) { update { $0.keyEvents = keyEvents } }
 
     func eventsWereSkipped() { dropAllSubscribers() }
 
     // MARK: For the settings
 
-    func select(_ keyEvents: KeyEventSelection, isLocal: Bool) {
-        update { state in
-            state.keyEvents = keyEvents
-            state.areKeyEventsLocal = isLocal
-        }
-    }
-
     var keyEvents: KeyEventSelection { state.withLock { $0.keyEvents } }
-
-    var localKeyEvents: KeyEventSelection? { state.withLock { $0.areKeyEventsLocal ? $0.keyEvents : nil } }
 
     // MARK: For the watchdog
 
