@@ -43,6 +43,19 @@ struct RealClientTests {
         await cluster.shutdown()
     }
 
+    @Test("a script in a pipeline has an error after which redis-py does not resend")
+    func scriptInPipeline() async throws {
+        let cluster = try TestCluster.ofStore(1)
+        let client = try RawClient(cluster.clientAddress(await cluster.settledLeader()))
+        let words = try await onOwnThread {
+            try client.send("EVAL a 0\r\nINCR n\r\nEVAL a 0\r\n")
+            let replies = try (0..<3).map { _ in client.readLine() } + [client.ask("EVAL a 0")]
+            return replies.filter { $0.contains("scripts") }.map { $0.prefix { $0 != " " } }
+        }
+        #expect(words == ["-UNSUPPORTED", "-UNSUPPORTED", "-NOAUTH"])
+        await cluster.shutdown()
+    }
+
     @Test("a stop answers the writes that it cannot finish")
     func unfinishedWrites() async throws {
         let cluster = try TestCluster.ofStore(3)

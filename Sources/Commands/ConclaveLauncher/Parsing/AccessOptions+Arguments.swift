@@ -89,7 +89,7 @@ extension AccessOptions {
     /// Why the secrets cannot be used for required encryption.
     private var encryptionFlaw: String? {
         guard encryption == .required else { return nil }
-        guard clusterSecretFile != nil else { return "--encryption needs --cluster-secret-file FILE" }
+        guard clusterSecretFile != nil else { return "--encryption required needs --cluster-secret-file FILE" }
         let short = [clusterSecretFile, oldClusterSecretFile].compactMap { $0 }.first { $0.secret.isTooShortForKey }
         return short.map { "--encryption needs secrets of at least \(Secret.minimumKeyBytes) bytes, unlike \($0.path)" }
     }

@@ -29,6 +29,12 @@ enum MissingCommands {
 
     private static func words(_ text: String) -> Set<Substring> { Set(text.split(whereSeparator: \.isWhitespace)) }
 
+    /// redis-py takes `NOAUTH` for a lost connection, and would repeat the other commands of a pipeline ten times.
+    static func inPipeline(_ error: ReplyError, of name: Bytes) -> ReplyError {
+        guard error.code == "NOAUTH", scripts.contains(name.keyword[...]) else { return error }
+        return ReplyError(code: "UNSUPPORTED", message: error.message)
+    }
+
     /// Nil if Redis has no such command, or it uses no data.
     ///
     /// The error for scripts begins with `NOAUTH`, because libraries pass that on. After other words, django-redis

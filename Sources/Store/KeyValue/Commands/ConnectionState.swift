@@ -57,7 +57,8 @@ package struct ConnectionState: Sendable {
         case refuseBrowser
     }
 
-    package mutating func handle(_ request: RESPRequest) -> Handling {
+    /// - Parameter isPipelined: whether the request has arrived together with another one.
+    package mutating func handle(_ request: RESPRequest, isPipelined: Bool = false) -> Handling {
         if request.isInline, BrowserRequest.isRequestLine(request) { return .refuseBrowser }
         do {
             let id = try CommandID(request)
@@ -67,7 +68,9 @@ package struct ConnectionState: Sendable {
             if transaction.isOpen, let reply = transaction.enqueue(id, request) { return .reply(reply) }
             return handle(try Command.parse(id, request))
         } catch {
-            return BrowserRequest.isSign(request[0]) ? .refuseBrowser : .reply(transaction.reject(request, error))
+            if BrowserRequest.isSign(request[0]) { return .refuseBrowser }
+            let refusal = isPipelined ? MissingCommands.inPipeline(error, of: request[0]) : error
+            return .reply(transaction.reject(request, refusal))
         }
     }
 

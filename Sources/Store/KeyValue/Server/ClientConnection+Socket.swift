@@ -43,7 +43,9 @@ extension ClientConnection {
             while input != .ignored {
                 if let request = try parser.next() {
                     partialCommandBytes = 0
-                    return state.handle(request)
+                    let followsAnother = hadMoreInput
+                    hadMoreInput = unparsedBytes(io) > 0
+                    return state.handle(request, isPipelined: followsAnother || hadMoreInput)
                 }
                 partialCommandBytes = parser.unusedCount
                 guard admitUnfinishedInput() else { return evict(io) }

@@ -108,6 +108,8 @@ struct ClientConnection {
     var isOutputLost = false
     /// The bytes in the parser if they are only the start of a command, and otherwise 0.
     var partialCommandBytes = 0
+    /// Whether more input had arrived when the last command was parsed.
+    var hadMoreInput = false
     /// This client's share of `KeyValueService.countUnfinished`.
     var countedUnfinishedBytes = 0
     var readAhead: ReadAheadBudget.Share
