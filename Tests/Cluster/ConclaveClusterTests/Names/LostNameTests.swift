@@ -50,6 +50,46 @@ import Testing
         #expect(starts.value.count { $0.actor == named } == 1)
     }
 
+    private struct Clerk: Behavior {
+        let name: String
+        let latest: SharedValue<[String: ActorRef<Reply<Int>>]>
+
+        func started(_ context: borrowing Context<Reply<Int>>) { latest.value[name] = context.myself }
+
+        func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) { reply(1) }
+    }
+
+    @Test(
+        "a group runs again after all its members have lost their names",
+        .proves("unique-6"),
+        arguments: [SupervisionStrategy.restForOne, .oneForAll],
+        1...6
+    )
+    func wholeGroup(strategy: SupervisionStrategy, seed: Int) throws {
+        let simulation = Simulation(seed: UInt64(seed))
+        simulation.allowFailures()
+        let servers = try SimulatedActorCluster(simulation, servers: 3) { _ in }
+        try simulation.advance(by: .seconds(5))
+        let home = try #require(servers.cluster(on: NodeID(1)))
+        let latest = SharedValue<[String: ActorRef<Reply<Int>>]>([:])
+        let names = ["c", "b", "a"]
+        _ = try home.system.spawnSupervisor("clerks", strategy: strategy) { context in
+            for name in names { try context.spawn(name, options: .permanent) { Clerk(name: name, latest: latest) } }
+        }
+        try simulation.advance(by: .seconds(1))
+        for name in names {
+            let clerk = try #require(latest.value[name])
+            _ = try simulation.run { try await home.register(clerk, as: name) }
+        }
+        servers.partition([home.id])
+        try simulation.advance(by: .seconds(20))
+        for name in names {
+            let clerk = try #require(latest.value[name])
+            let answer = try simulation.run { try await clerk.ask { $0 } }
+            #expect(answer == 1)
+        }
+    }
+
     @Test("a permanent actor does not restart when its server stops", .proves("unique-14"))
     func stopped() throws {
         let world = try CounterCluster()

@@ -26,10 +26,11 @@ extension ActorCell {
         let number = child.number
         sideTable?.children?.putBack(replacement.child)
         let ended = SupervisionState.Child(number: number, restart: child.restart, hasEnded: true)
-        let isDueToStart = sideTable?.children?.supervision.childrenToStart.contains(number) == true
         supervise(nil) { $0.childGone(ended, byItself: false, now: $1, children: $2) }
-        // A group's restart that is under way starts it in its turn.
-        if isDueToStart { return }
+        // A sibling's group restart may cover this child. A further one would wait for ever to start a running actor.
+        guard let children = sideTable?.children, children.member(number) == nil,
+            !children.supervision.willStart(number)
+        else { return }
         supervise(child, replacement: replacement) { $0.childEnded(number, now: $1, children: $2) }
     }
 }
