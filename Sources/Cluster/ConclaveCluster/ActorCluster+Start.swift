@@ -40,6 +40,7 @@ extension ActorCluster {
         }
         options.restoreTime = opened.restoreTime
         options.durable.hasThreads = true
+        options.fitBudget(to: .current)
         options.leaseClock = { Microseconds(clamping: AgreedClock.systemMonotonic()).nanoseconds }
         do {
             try self.init(

@@ -302,6 +302,12 @@ public struct ActorClusterOptions: Sendable {
         return raft
     }
 
+    /// Lowers the `CallBudget` if memory is scarce. Otherwise waiting sends alone could get the process killed.
+    mutating func fitBudget(to memory: AvailableMemory) {
+        let fittingBytes = max(16 << 20, memory.shareInProgram(ofServers: 1) / 8)
+        durable.keyLimitBytes = min(durable.keyLimitBytes, fittingBytes)
+    }
+
     /// Checks the options, and returns those for Raft.
     package func raftOptions() throws(ClusterError) -> RaftNodeOptions {
         func require(_ condition: Bool, _ text: @autoclosure () -> String) throws(ClusterError) {

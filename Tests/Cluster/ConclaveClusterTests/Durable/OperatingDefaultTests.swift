@@ -62,6 +62,18 @@ import Testing
         #expect(try limit(alone) == 20 << 30)
     }
 
+    @Test("the budget of waiting sends fits a small container")
+    func budgetShares() {
+        func budgetBytes(container: Int?) -> Int {
+            var options = ActorClusterOptions(directory: "")
+            options.fitBudget(to: AvailableMemory(machineBytes: 16 << 30, limitBytes: container))
+            return CallBudget.Limits(options.durable).totalBytes
+        }
+        #expect(budgetBytes(container: nil) == 512 << 20)
+        #expect(budgetBytes(container: 1 << 30) == 256 << 20)
+        #expect(budgetBytes(container: 256 << 20) == 64 << 20)
+    }
+
     @Test("a server has a limit for its state by default", arguments: [false, true])
     func memoryLimit(runsAlone: Bool) async throws {
         let cluster = try await start(runsAlone ? ActorClusterOptions(directory: folder["data"]) : founder())
