@@ -21,8 +21,14 @@ extension WireFormat {
         try requireProperties(of: value, userInfo: userInfo)
     }
 
-    private static func requireProperties<Value: Encodable>(of value: Value, userInfo: [CodingUserInfoKey: Any]) throws
-    {
+    /// Throws `LostProperties`.
+    ///
+    /// - Parameter unreadKeys: keys that the value is known to write, but not to read.
+    package static func requireProperties<Value: Encodable>(
+        of value: Value,
+        unreadKeys: Set<String> = [],
+        userInfo: [CodingUserInfoKey: Any] = [:]
+    ) throws {
         func roundTrip<Same: Codable>(as type: Same.Type) -> (copy: Any, readsAll: Bool)? {
             // The receiver reports a value that it cannot decode, and may have a type that can.
             guard let value = value as? Same, let result = try? copy(of: value, context: LocalCopy(userInfo: userInfo))
@@ -30,7 +36,7 @@ extension WireFormat {
             return (result.copy, result.readsAll)
         }
         guard let type = Value.self as? any Codable.Type else { return }
-        try PropertyCheck.run(on: value, listed: listedAsUnstored) { roundTrip(as: type) }
+        try PropertyCheck.run(on: value, listed: listedAsUnstored, unreadKeys: unreadKeys) { roundTrip(as: type) }
     }
 
     /// Reads a message. Throws if it has a set field that the type neither reads nor writes.

@@ -1,3 +1,9 @@
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
 /// The values of a type's `init()`, field by field, as digests that are the same in all processes and builds.
 ///
 /// A *record* has two marks for each field: one says that the field's value is recorded, and one stands for that value.
@@ -65,20 +71,46 @@ package struct InitialValue: Sendable {
         return bytes.withUnsafeBytes { bytes in
             var walk = Walk(input: WireBytes(checked: bytes))
             walk.visit(0, Digest.root, name: nil, keys: 0)
+            for path in walk.clockPaths { walk.fields[path] = nil }
             return walk.fields
+        }
+    }
+
+    /// Recognizes a reading of the clock, which may be too coarse to differ between two calls of `init()`.
+    private struct Present {
+        private static var daySeconds: Double { 86_400 }
+
+        private let now = Date()
+
+        /// As a `Date`, or in seconds or milliseconds since 1970.
+        func includes(_ number: Double) -> Bool {
+            let unix = now.timeIntervalSince1970
+            let distances = [number - now.timeIntervalSinceReferenceDate, number - unix, number / 1000 - unix]
+            return distances.contains { abs($0) < 2 * Self.daySeconds }
+        }
+
+        /// As a text that begins with a date of ISO 8601.
+        func includes(_ text: UnsafeRawBufferPointer) -> Bool {
+            guard text.count >= 10, text[4] == UInt8(ascii: "-") else { return false }
+            let offsets: [Double] = [-Self.daySeconds, 0, Self.daySeconds]
+            return offsets.contains { text.starts(with: now.addingTimeInterval($0).ISO8601Format().utf8.prefix(10)) }
         }
     }
 
     private struct Walk {
         let input: WireBytes
+        let present = Present()
         var fields: [UInt64: Field] = [:]
+        var clockPaths: Set<UInt64> = []
 
         /// - Parameter keys: A digest of the keys of the dictionaries around the value.
         mutating func visit(_ offset: Int, _ path: UInt64, name: String?, keys: UInt64) {
             let tag = input[offset]
             guard tag >= Tag.list else {
-                let number = WireValue(at: offset, in: input).exactDouble?.bitPattern
-                return add(number ?? input.contentDigest(at: offset), path, name, keys)
+                let number = WireValue(at: offset, in: input).exactDouble
+                if let number, present.includes(number) { clockPaths.insert(path) }
+                if tag == Tag.string, present.includes(input[input.content(at: offset)]) { clockPaths.insert(path) }
+                return add(number?.bitPattern ?? input.contentDigest(at: offset), path, name, keys)
             }
             var children = input.children(at: offset, isDictionary: false)
             let mark = children.lazy.compactMap { [input] in OrderMark(at: $0.offset, in: input) }.last

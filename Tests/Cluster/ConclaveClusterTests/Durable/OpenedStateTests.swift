@@ -1,3 +1,4 @@
+import Conclave
 import ConclaveCoding
 import ConclaveTestSupport
 import Foundation
@@ -27,7 +28,8 @@ private struct ColouredLine: Codable, Hashable {
 }
 
 /// Writes fields that it never reads: a random constant, and a stamp that differs each time.
-private struct StampedLine: Codable {
+private struct StampedLine: Codable, HasUnstoredProperties {
+    static let unstoredProperties: Set<String> = ["id"]
     enum CodingKeys: CodingKey { case name, id, stamp }
     let id = UUID()
     var name: String
@@ -145,6 +147,23 @@ private struct StampedLine: Codable {
         #expect(try open(stored, as: Limited.self).value.limit == 100)
         // Without the writer's note, nothing shows that the stored values are derived.
         #expect(clusterFailure { try open(bare, as: Holding<[StampedLine]>.self) } == .incompatible)
+    }
+
+    @Test("a turn is refused if it stores a property that init(from:) does not read", .proves("types-20"))
+    func unreadProperty() throws {
+        struct Customer: Codable {
+            enum CodingKeys: CodingKey { case name, email }
+            var name = "", email: String?
+
+            init(email: String?) { self.email = email }
+            init(from decoder: any Decoder) throws {
+                name = try decoder.container(keyedBy: CodingKeys.self).decode(String.self, forKey: .name)
+            }
+        }
+        // This value lets the type pass as complete.
+        _ = try store([Customer(email: nil)])
+        let error = #expect(throws: ClusterError.self) { _ = try store([Customer(email: "ann@example.com")]) }
+        #expect(error?.reason == .invalid && error?.description.contains("Customer.email") == true)
     }
 
     @Test("a renamed or moved optional is refused, but a nil one after a rollback is not", .proves("durable-18"))

@@ -26,6 +26,18 @@ private struct Mailing: Consent { var wantsAds = false, wantsMail = false }
 private struct EagerMailing: Consent { var wantsAds = false, wantsMail = true }
 private struct Stamped: Consent { var wantsAds = false, id = UUID(), since = Date(), side = Bool.random() }
 
+private struct LenientMailing: Consent {
+    enum CodingKeys: CodingKey { case wantsAds, wantsMail }
+    var wantsAds = false, wantsMail = true
+
+    init() {}
+    init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        wantsAds = try fields.decode(Bool.self, forKey: .wantsAds)
+        wantsMail = try fields.decodeIfPresent(Bool.self, forKey: .wantsMail) ?? true
+    }
+}
+
 private struct RaisedOptOut: Consent {
     static let version = 1
     var wantsAds = true
@@ -69,6 +81,17 @@ private struct RaisedOptOut: Consent {
         #expect(changed(7, 7.0) == [])
         #expect(changed([OrderForms.Line()], [OrderForms.TaggedLine()]) == [])
         #expect(changed(["a": OrderForms.Line()], ["a": OrderForms.BareLine()]) == [])
+    }
+
+    @Test("a coarse reading of the clock is no changed default", .proves("migration-4"))
+    func clockReadings() {
+        let now = Date()
+        let earlier = now.addingTimeInterval(-3600)
+        #expect(changed(earlier, now) == [])
+        #expect(changed(Int(earlier.timeIntervalSince1970), Int(now.timeIntervalSince1970)) == [])
+        #expect(changed(Int(earlier.timeIntervalSince1970 * 1000), Int(now.timeIntervalSince1970 * 1000)) == [])
+        #expect(changed(earlier.ISO8601Format(), now.ISO8601Format()) == [])
+        #expect(changed("2001-01-01", "2001-01-02") == ["value"])
     }
 
     @Test("the marks of a default do not change")
@@ -118,6 +141,8 @@ private struct RaisedOptOut: Consent {
         // Bob's state lacks the added field.
         let eager = try deploy(EagerMailing.self)
         #expect(clusterFailure { try choose(true, "bob", EagerMailing.self, eager) } == .incompatible)
+        let lenient = try deploy(LenientMailing.self)
+        #expect(clusterFailure { try choose(true, "bob", LenientMailing.self, lenient) } == .incompatible)
         #expect(try choose(false, "ann", RaisedOptOut.self, deploy(RaisedOptOut.self)))
     }
 }
