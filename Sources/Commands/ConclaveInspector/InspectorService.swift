@@ -138,6 +138,6 @@ extension HTTPQuery {
 
 extension HTTPRefusal {
     static let needsPassword = unauthorized("Send the inspector's password, with any user name.")
-    static let readOnly = forbidden("This inspector only reads. Start it with 'allowsChanges: true'.")
+    static let readOnly = forbidden("This inspector only reads. Start it with a password and 'allowsChanges: true'.")
     static let noCluster = notFound("This inspector has no cluster. Pass one to 'Inspector.start'.")
 }

@@ -4,7 +4,8 @@ import ConclaveText
 enum FieldTexts {
     static let removal =
         "raise `version` and list it in `removedFields`, a Set<String> of paths without brackets"
-    static let remedyForRename = "Keep a renamed field's stored name with CodingKeys. To remove a field, \(removal)"
+    static let remedyForRename =
+        "Declare these fields again, or keep a renamed field's stored name with CodingKeys. To remove one, \(removal)"
     static let remedyForUnkeepable =
         "Upgrade this server, or read the stored form in init(from:). To remove a field, \(removal)"
     static let remedyForDates = "Keep the stored type, or convert the number in init(from:)"
