@@ -76,8 +76,10 @@ func runCluster(in system: ActorSystem) async throws {
     let repairs = cluster.durableRepairs
     try await repairs.exportStates(of: Basket.kind, timeout: patience) { _ in MainActor.preconditionIsolated() }
 
-    let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster)
-    let request = "GET /api/value?kind=basket&key=ann HTTP/1.1\r\nHost: 127.0.0.1:\(inspector.address.port)\r\n\r\n"
+    let password = Secret("sesame".utf8)
+    let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, password: password)
+    let headers = "Host: 127.0.0.1:\(inspector.address.port)\r\nAuthorization: Bearer sesame\r\n"
+    let request = "GET /api/value?kind=basket&key=ann HTTP/1.1\r\n\(headers)\r\n"
     let answer = try await exchange(Array(request.utf8), with: inspector.address, in: system)
     expect(answer.starts(with: "HTTP/1.1 200".utf8))
 }
