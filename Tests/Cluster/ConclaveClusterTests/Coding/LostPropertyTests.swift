@@ -121,8 +121,8 @@ private struct Item: Codable, Hashable {
         #expect(try lost(Stamped()) == "Stamped.id")
     }
 
-    private class Animal: Codable { var name = "" }
-    private final class Dog: Animal { var tricks = 0 }
+    nonisolated private class Animal: Codable { var name = "" }
+    nonisolated private final class Dog: Animal { var tricks = 0 }
 
     @Test("a subclass that inherits its coding loses its own properties", .proves("types-20"))
     func subclass() throws {
