@@ -23,7 +23,7 @@ private struct OldBill: DurableBehavior {
 private struct NewBill: DurableBehavior {
     static let kind = "bill"
     private enum OldKeys: CodingKey { case name, total }
-    var customer = "", total = Decimal(0), rank = 3, lines = [OldBill.Line]()
+    var customer = "", total = 0.0, rank = 3, lines = [OldBill.Line]()
 
     init() {}
 
@@ -31,7 +31,7 @@ private struct NewBill: DurableBehavior {
         let old = try decoder.container(keyedBy: OldKeys.self)
         let new = try decoder.container(keyedBy: CodingKeys.self)
         customer = try old.decode(String.self, forKey: .name)
-        total = Decimal(try old.decode(UInt.self, forKey: .total)) / 100
+        total = Double(try old.decode(UInt.self, forKey: .total)) / 100
         rank = try new.decodeIfPresent(Int.self, forKey: .rank) ?? 3
         lines = try new.decode([OldBill.Line].self, forKey: .lines)
     }
