@@ -22,6 +22,8 @@ struct Deployments: Sendable {
     private var random: SimulationRandom
     private var counts: [String: Int] = [:]
     private var hasLoad = true
+    /// How long all disks stall during the current stops.
+    private var stallTime = Duration.zero
     /// The durable actors of the numbers before this one no longer change.
     private var firstOpenNumber = 0
     private var bookedCount = 0
@@ -111,6 +113,7 @@ struct Deployments: Sendable {
     }
 
     private mutating func stopUnderLoad(_ group: [NodeID]) async throws {
+        stallTime = .zero
         // A server that waits for its own messages gives those of the others more time.
         let spared = oneIn(2) && group.count < options.nodes ? group : []
         // More would give the singleton a backlog that outlasts a shutdown.
@@ -145,9 +148,9 @@ struct Deployments: Sendable {
     }
 
     private mutating func stallDisks() {
-        let time = (.seconds(1) ... .seconds(6)).draw(&random)
-        story.tell("> all disks stall for \(time.milliseconds) ms")
-        for id in servers.servers { servers.machine(of: id).hangDisk(for: time) }
+        stallTime = (.seconds(1) ... .seconds(6)).draw(&random)
+        story.tell("> all disks stall for \(stallTime.milliseconds) ms")
+        for id in servers.servers { servers.machine(of: id).hangDisk(for: stallTime) }
     }
 
     private mutating func cutLinks(of id: NodeID) async {
@@ -207,7 +210,7 @@ struct Deployments: Sendable {
     private func longestTime(of call: Call) -> Duration {
         let round = bookings.round
         guard round.fault == .cutLinks || !round.keepsMajority else {
-            return .seconds(settings.brokenCount > 0 && round.fault == nil ? 15 : 25)
+            return .seconds(settings.brokenCount > 0 && round.fault == nil ? 15 : 25) + stallTime
         }
         return call == .stop ? .seconds(75) : ActorSystem.shutdownTime
     }
