@@ -104,7 +104,7 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
         }
     }
 
-    @Test("reads wait for earlier sends, and queries only if asked to", .proves("read-1", "read-2"), arguments: [1, 3])
+    @Test("reads and queries wait for earlier sends", .proves("read-1", "read-2"), arguments: [1, 3])
     func sends(servers: Int) throws {
         let world = try DurableWorld(servers: servers) { $0.durable.delayTurns { $1 == "slow" ? .seconds(1) : nil } }
         let cluster = try world.cluster(world.running[servers - 1])
