@@ -9,8 +9,8 @@ import Testing
 @Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct HungShutdownTests {
     private static func hang() { DispatchSemaphore(value: 0).wait() }
 
-    /// Returns the events of the log's warnings.
-    private static func shutDown(keys: Int, runsOn: ActorThreads, watchdog: Duration?) async throws -> [String] {
+    /// Checks that the shutdown warns once if it leaves actors behind. A thread that is still free may end them all.
+    private static func shutDown(keys: Int, runsOn: ActorThreads, watchdog: Duration?) async throws {
         let system = ActorSystem("hung", workers: 2, watchdog: watchdog, failureOutput: .none)
         let warnings = Journal<String>()
         system.onLog { if $0.level == .warning { warnings.note($0.fields["event"] ?? "") } }
@@ -28,7 +28,8 @@ import Testing
         await system.shutdown(within: .milliseconds(10))
         // A later call does not wait for its own limit.
         await system.shutdown(within: .seconds(3600))
-        return warnings.entries
+        let expected = ActorHandle(actors).isKnownToHaveEnded ? 0 : 1
+        #expect(warnings.entries.count { $0 == "shutdownIncomplete" } == expected)
     }
 
     #if os(Linux) || os(macOS)
@@ -36,23 +37,21 @@ import Testing
         func beyondAbandonedLimit() async {
             await #expect(processExitsWith: .success) {
                 let keys = DispatchScheduler.abandonedLimit + 1
-                _ = try await Self.shutDown(keys: keys, runsOn: .workers, watchdog: .milliseconds(100))
+                try await Self.shutDown(keys: keys, runsOn: .workers, watchdog: .milliseconds(100))
             }
         }
 
         @Test("a shutdown returns with a warning if hung handlers hold all workers", .proves("stop-13"))
         func beyondAllThreads() async {
             await #expect(processExitsWith: .success) {
-                let warnings = try await Self.shutDown(keys: 400, runsOn: .workers, watchdog: nil)
-                #expect(warnings.count { $0 == "shutdownIncomplete" } == 1)
+                try await Self.shutDown(keys: 400, runsOn: .workers, watchdog: nil)
             }
         }
 
         @Test("a shutdown returns if killed actors wait for a thread of their own", .proves("stop-13"))
         func beyondOwnThreads() async {
             await #expect(processExitsWith: .success) {
-                let warnings = try await Self.shutDown(keys: 400, runsOn: .ownThread, watchdog: .milliseconds(100))
-                #expect(warnings.count { $0 == "shutdownIncomplete" } == 1)
+                try await Self.shutDown(keys: 400, runsOn: .ownThread, watchdog: .milliseconds(100))
             }
         }
 
