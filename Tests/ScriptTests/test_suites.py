@@ -46,5 +46,10 @@ class SuiteTests(unittest.TestCase):
         source = "extension A {\n    @Suite(.admitted(.alone)) struct B {}\n}\n"
         self.assertIn("B is an inner suite", self.findings(source, sibling=ADMITTED))
 
+    def test_a_condition_without_a_reason_is_found(self) -> None:
+        source = ADMITTED.replace("@Test", '@Test("a", .enabled(if: works("b")%s))')
+        self.assertIn("A.swift:3: the condition has no reason", self.findings(source % ""))
+        self.assertEqual(self.findings(source % ', "this machine cannot"'), "")
+
     def test_code_in_a_string_does_not_count(self) -> None:
         self.assertEqual(self.findings('let text = """\n    @Test func b() {}\n    """\n'), "")

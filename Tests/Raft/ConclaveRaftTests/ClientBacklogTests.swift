@@ -4,7 +4,10 @@ import Testing
 @testable import ConclaveRaft
 
 @Suite(.admitted(.computing)) struct ClientBacklogTests {
-    @Test("the cost of a backlog that times out grows in proportion to it", .enabled(if: Steps.areCounted))
+    @Test(
+        "the cost of a backlog that times out grows in proportion to it",
+        .enabled(if: Steps.areCounted, "this build or system cannot count steps")
+    )
     func linear() {
         func steps(_ count: UInt64) -> Int {
             var client = ClientRequests(nodeCount: 1, window: 4)

@@ -235,7 +235,10 @@ private struct Sequencer: DurableBehavior {
 
 /// The limit is for a debug build. The goal for an optimized one is a tenth of it.
 @Suite(.admitted(.alone)) struct BurstMeasurements {
-    @Test("behind 100,000 sends to one key, another soon answers", .enabled(if: TestSettings.measures))
+    @Test(
+        "behind 100,000 sends to one key, another soon answers",
+        .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it")
+    )
     func otherKey() async throws {
         let directory = TemporaryDirectory()
         let system = ActorSystem("burst", failureOutput: .none)
