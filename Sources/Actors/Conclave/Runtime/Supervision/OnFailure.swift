@@ -30,7 +30,6 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         ThreadState.current.leaveCode()
         call { cell in
             resumeIdleTimer()
-            cell.setContinuesStart(false)  // the error has skipped `Signal.finish`
             if isRefusal {
                 cell.refuseExcessOfStash()
             } else if decision == .resume {
