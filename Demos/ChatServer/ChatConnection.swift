@@ -30,7 +30,7 @@ struct ChatConnection: ConnectionBehavior {
     }
 
     mutating func receive(_ line: consuming Message, _ context: borrowing Context<Message>) {
-        // A client that does not read its lines is disconnected.
-        do { try connection.send(line) } catch { context.stop() }
+        // A client that does not read its lines is disconnected. A stop would first wait for it to read.
+        do { try connection.send(line) } catch { context.myself.kill() }
     }
 }

@@ -76,7 +76,7 @@ package struct HTTPConnection: ConnectionBehavior {
 
     /// The actor that accepts the connections.
     /// - Parameters:
-    ///   - outputLimitBytes: the size of the largest response.
+    ///   - outputLimitBytes: a stream ends if this much of it is unsent.
     ///   - events: if nil, those of the system.
     package static func listener(
         on socket: Socket,
@@ -105,7 +105,7 @@ package struct HTTPConnection: ConnectionBehavior {
 
     package mutating func started(_ context: borrowing Context<Message>) throws {
         try connection.socket?.limitUnsentBytes(to: Self.sendQueueBytes)
-        connection.dropOutputAtShutdown()
+        connection.dropOutputAtStop()
         context.after(Self.requestTimeout, send: .timedOut)
         unproven.add(context.myself, from: connection.remoteAddress)
     }

@@ -66,6 +66,24 @@ extension Loopback {
             #expect(client.untilClosed()?.count == Self.size)
         }
 
+        @Test("above the limit of closing sockets, a late byte still cuts off no reply", .proves("connection-3"))
+        func aboveLimit() async throws {
+            let listener = try Socket.listen(on: .loopback(port: 0))
+            Self.widen(listener)
+            let client = try RawClient(to: try #require(listener.localAddress))
+            let closing = ClosingSockets(interval: .milliseconds(10), stallLimit: .seconds(3600), limit: 0)
+            let group = ClosingSockets.Group()
+            do {
+                let server = try RawClient(acceptedBy: listener)
+                server.write(Self.size)
+                closing.add(server.socket, to: group, isPromised: true)
+            }
+            #expect(closing.unacknowledgedBytes(of: group) > 0 && group.excessCount == 1)
+            client.write(1)
+            #expect(client.read() == Self.size)
+            while group.excessCount > 0, !Task.isCancelled { await Task.yield() }
+        }
+
         @Test("a closing socket is released even if the other side never reads or closes", arguments: [0, 1])
         func bounded(limit: Int) async throws {
             let listener = try Socket.listen(on: .loopback(port: 0))
@@ -77,9 +95,8 @@ extension Loopback {
                 closing = socket
                 _ = send([UInt8](repeating: 1, count: Self.size), on: socket)
                 #expect(socket.hasUnacknowledgedOutput)
-                ClosingSockets(interval: limit == 0 ? .seconds(3600) : .milliseconds(1), checks: 3, limit: limit).add(
-                    socket
-                )
+                ClosingSockets(interval: .milliseconds(1), stallLimit: .milliseconds(3), limit: limit)
+                    .add(socket, isPromised: true)
             } else {
                 Issue.record("no connection")
             }

@@ -8,7 +8,7 @@ private enum CommentSnippets {
         do {
             try connection.send(bytes)
         } catch {
-            context.stop()  // disconnects a client that reads too slowly
+            context.myself.kill()  // disconnects a client that reads too slowly
         }
     }
 

@@ -53,51 +53,98 @@ extension Loopback {
             await system.shutdown()
         }
 
-        @Test("background work that never ends does not keep a half-closed connection")
-        func endlessWork() async throws {
-            let events = Inbox<String?>()
-            system.onLog { events.add($0.fields["event"]) }
+        @Test("a loss after a half-close ends an actor that has endless work", arguments: Watcher.allCases)
+        func endlessWork(watcher: Watcher) async throws {
+            let warnings = Inbox<LogLine>()
+            system.onLog(from: .warning) { warnings.add($0) }
             let hooks = Hooks(received: { _, _, context in
                 context.run({ try await Task.sleep(for: .seconds(3600)) }, then: { _ in Code { _, _ in } })
             })
-            let (client, _) = try await HookServer(hooks, system: system).connect()
-            client.write(1)
-            client.closeOutput()
-            #expect(client.untilClosed() == [])
-            while await events.next() != "resultsDropped" {}
+            let server = try HookServer(hooks, watcher, system: system)
+            let address: String
+            do {
+                let (client, actor) = try await server.connect()
+                address = "\(try #require(client.socket.localAddress))"
+                client.write(1)
+                client.closeOutput()
+                while await actor.inspect({ $0.resource.driver.withLock { $0.life.owner == .running } }) {}
+                // The other machine answers a keepalive probe in the same way.
+                client.socket.resetWhenClosed()
+            }
+            #expect(await server.exits.next().isNormal)
+            let line = await warnings.next()
+            #expect(line.fields["event"] == "resultsDropped" && line.fields["count"] == "1")
+            #expect(line.text.contains(address))
             await system.shutdown()
         }
 
-        @Test("after a half-close, only lost output ends the actor, and after its work", arguments: Watcher.allCases)
-        func lateLoss(watcher: Watcher) async throws {
-            let exits = system.collectExits()
+        enum Work: CaseIterable { case none, finite, endless }
+
+        @Test("after its own inputEnded, a loss gives the actor's work the time of a stop", arguments: Work.allCases)
+        func lateLoss(work: Work) async throws {
+            let clock = StoppedClock()
+            let timed = clock.makeSystem()
+            let exits = timed.collectExits()
             let ends = Inbox<(failure: SocketError?, actor: ActorRef<Code>)>()
             let socket = try Socket.listen(on: .loopback(port: 0))
-            let events = try watcher.make(for: system)
-            try system.spawn {
-                Listener(on: socket, 1, 1 << 20, events: events, { _ in }) { Feed(connection: $0, ends: ends) }
-            }
+            try timed.spawn { Listener(on: socket) { Feed(connection: $0, ends: ends) } }
+            let gate = Channel<Void>(capacity: 1)
+            let isDone = Guarded(false)
             let actor: ActorRef<Code>
             do {
                 let client = try RawClient(to: try #require(socket.localAddress))
                 client.closeOutput()
                 actor = await ends.next().actor
+                actor.send(
+                    Code { _, context in
+                        guard work != .none else { return }
+                        context.run({ try await gate.receive() }) { _ in Code { _, _ in isDone.withLock { $0 = true } }
+                        }
+                    }
+                )
+                await actor.inspect { _ in }
                 client.socket.resetWhenClosed()
             }
-            // Polls, because a hook for the loss would change the behaviour under test.
-            while await actor.inspect({ $0.resource.driver.withLock { $0.life.failure == nil } }) {
-                try await Task.sleep(for: .milliseconds(10))
-            }
-            let store = try system.spawn { SlowStore() }
-            let unsent = Inbox<Int>()
-            actor.send(
-                Code { connection, context in
-                    try connection.send([1])
-                    context.ask(store, { $0 }) { _ in Code { connection, _ in unsent.add(connection.unsentBytes) } }
-                }
-            )
-            #expect(await unsent.next() == 1)
+            while work != .none, await actor.inspect({ $0.resource.driver.withLock { $0.life.owner == .running } }) {}
+            if work == .finite { try await gate.send(()) }
+            if work == .endless { clock.advance(by: .seconds(5)) }
             #expect(await exits.next().isNormal)
+            #expect(isDone.withLock { $0 } == (work == .finite))
+            clock.resume()
+            await timed.shutdown()
+            await system.shutdown()
+        }
+
+        @Test("both sides of a connection have keepalive, and know the other side after its end")
+        func keepAlive() async throws {
+            let server = try HookServer(system: system)
+            try system.connect(to: server.address) { Hooked(connection: $0, hooks: server.hooks) }
+            var resources: [ConnectionResource] = []
+            for _ in 0..<2 {
+                let actor = await server.hooks.opened.next()
+                #expect(await actor.inspect { $0.socket?.hasKeepAlive == true })
+                resources.append(await actor.inspect { $0.resource })
+            }
+            await system.shutdown()
+            #expect(resources.allSatisfy { $0.peerDescription?.hasPrefix("127.0.0.1:") == true })
+            #expect(resources.count { $0.peerDescription == "\(server.address)" } == 1)
+        }
+
+        @Test(
+            "an outgoing connection fails its actor if it is lost, but not if it is closed",
+            arguments: [true, false]
+        )
+        func lostServer(resets: Bool) async throws {
+            let exits = system.collectExits()
+            let listener = try Socket.listen(on: .loopback(port: 0))
+            let hooks = Hooks()
+            try system.connect(to: try #require(listener.localAddress)) { Hooked(connection: $0, hooks: hooks) }
+            do {
+                let server = try RawClient(acceptedBy: listener)
+                _ = await hooks.opened.next()
+                if resets { server.socket.resetWhenClosed() }
+            }
+            #expect(await (exits.next().socketError != nil) == resets)
             await system.shutdown()
         }
 
@@ -115,11 +162,11 @@ extension Loopback {
             await system.shutdown()
         }
 
-        @Test("a refused connection to an address ends normally if it has no output")
+        @Test("a refused connection fails its actor, even without output")
         func refusal() async throws {
             let exits = system.collectExits()
             try system.connect(to: try freeAddress()) { Hooked(connection: $0, hooks: Hooks()) }
-            #expect(await exits.next().isNormal)
+            #expect(await exits.next().socketError?.operation == .connect)
             await system.shutdown()
         }
 

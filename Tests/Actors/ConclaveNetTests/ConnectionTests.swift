@@ -85,7 +85,7 @@ private struct Subscriber: ConnectionBehavior {
     let deliver: @Sendable ([UInt8]) -> Void
 
     func connectionOpened(_ context: borrowing Context<Never>) throws {
-        connection.enableKeepAlive()
+        connection.enableKeepAlive(after: .seconds(20))
         try connection.send(Array("subscribe\n".utf8))
     }
 
@@ -189,7 +189,7 @@ extension Loopback {
             await system.shutdown()
         }
 
-        @Test("above the output limit a message is refused as a whole")
+        @Test("a message of any size is accepted, unless the limit already waits")
         func outputFull() async throws {
             let results = Inbox<OutputFull?>()
             let listener = try Socket.listen(on: .loopback(port: 0))
@@ -198,7 +198,7 @@ extension Loopback {
             }
             silent.send(
                 .init { connection in
-                    for size in [60_000, 100_001, 40_000] {
+                    for size in [60_000, 20 << 20, 1] {
                         do throws(OutputFull) {
                             try connection.send([UInt8](repeating: 1, count: size))
                             results.add(nil)
@@ -209,8 +209,9 @@ extension Loopback {
                 }
             )
             #expect(await results.next() == nil)
-            #expect(await results.next()?.limitBytes == 100_000)
             #expect(await results.next() == nil)
+            #expect(await results.next()?.limitBytes == 100_000)
+            silent.kill()
             await system.shutdown()
         }
 

@@ -34,18 +34,15 @@ extension Loopback {
             let actor = try connect()
             await actor.inspect { connection in
                 connection.enableKeepAlive(after: .zero, probes: .max)
-                try connection.send(filler(60))
+                try connection.send(filler(160))
                 #expect(throws: OutputFull.self) { try connection.send(filler(60)) }
                 connection.closeOutput()
             }
             await resolver.lookups.next().finish(.success([try freeAddress(), try #require(listener.localAddress)]))
             let server = try RawClient(acceptedBy: listener)
             let socket = try #require(await hooks.opened.next().inspect { $0.socket })
-            var isOn: Int32 = 0
-            var size = socklen_t(4)
-            getsockopt(socket.descriptor.rawValue, SOL_SOCKET, SO_KEEPALIVE, &isOn, &size)
-            #expect(isOn != 0)
-            #expect(server.untilClosed()?.count == 60)
+            #expect(socket.hasKeepAlive)
+            #expect(server.untilClosed()?.count == 160)
             await system.shutdown()
         }
 

@@ -111,6 +111,13 @@ extension Socket {
         setsockopt(descriptor.rawValue, SOL_SOCKET, SO_LINGER, &value, socklen_t(MemoryLayout<linger>.size))
     }
 
+    var hasKeepAlive: Bool {
+        var isOn: Int32 = 0
+        var size = socklen_t(4)
+        getsockopt(descriptor.rawValue, SOL_SOCKET, SO_KEEPALIVE, &isOn, &size)
+        return isOn != 0
+    }
+
     func shrinkBuffers() {
         var bytes = Int32(128 << 10)
         for name in [SO_SNDBUF, SO_RCVBUF] { setsockopt(descriptor.rawValue, SOL_SOCKET, name, &bytes, 4) }
@@ -132,6 +139,17 @@ extension RawClient {
 
     /// Discards at most `count` bytes, and returns their number.
     func read(_ count: Int = .max) -> Int { transfer(count, .readable, .seconds(45), socket.receive) }
+
+    /// Discards all input. Returns `endOfStream` after a clean end.
+    func ending() -> Transfer {
+        while blockUntilReady(socket, for: .readable) {
+            switch receive(64 << 10, on: socket).0 {
+            case .bytes, .wouldBlock: continue
+            case let end: return end
+            }
+        }
+        return .wouldBlock
+    }
 
     func closeOutput() { socket.descriptor.shutDownOutput() }
 

@@ -67,9 +67,9 @@ extension Loopback {
             withExtendedLifetime(client) {}
         }
 
-        enum Ending: CaseIterable { case finish, closeOutput, finishInStopping }
+        enum Ending: CaseIterable { case none, finish, closeOutput, finishInStopping }
 
-        @Test("a shutdown delivers finishing output", arguments: Watcher.allCases, Ending.allCases)
+        @Test("a shutdown delivers waiting output", arguments: Watcher.allCases, Ending.allCases)
         func drains(watcher: Watcher, ending: Ending) async throws {
             let unsent = Inbox<Int>()
             let hooks = Hooks(stopping: { connection, _ in
@@ -106,6 +106,8 @@ extension Loopback {
                 stopped.add(())
             })
             let server = try HookServer(hooks)
+            let warnings = Guarded<[String?]>([])
+            server.system.onLog(from: .warning) { line in warnings.withLock { $0.append(line.fields["event"]) } }
             let (client, actor) = try await server.connect()
             let count = try await fillKernel(of: actor)
             if closesOutput { await actor.inspect { $0.closeOutput() } }
@@ -115,7 +117,8 @@ extension Loopback {
             client.write(1)
             if reads { #expect(client.read() == count) }
             await shutdown
-            #expect(await server.exits.next().isNormal == reads)
+            #expect(await server.exits.next().isNormal)
+            #expect(warnings.withLock { $0 } == (reads ? [] : ["outputUnacknowledged"]))
             withExtendedLifetime(client) {}
         }
 
@@ -145,21 +148,21 @@ extension Loopback {
 
         @Test(
             "output that a shutdown drops is reported, and no actor is killed",
-            arguments: testSize(quick: [true], full: [true, false])
+            arguments: testSize(quick: [false], full: [true, false])
         )
         func stalled(finishes: Bool) async throws {
             let server = try HookServer()
             let lines = Inbox<LogLine>()
-            server.system.onLog { if $0.fields["event"] == "outputDropped" { lines.add($0) } }
+            server.system.onLog(from: .warning) { if $0.fields["event"] == "outputDropped" { lines.add($0) } }
             let (client, actor) = try await server.connect()
             await actor.inspect { connection in
                 try connection.send(filler(12_000_000))
                 if finishes { connection.finish() }
             }
             await server.system.shutdown(within: .seconds(5))
-            #expect(await server.exits.next().socketError?.operation == (finishes ? .send : nil))
-            #expect(await server.exits.next().isNormal)
-            #expect(await lines.next().fields["count"] == "\(12_000_000 - client.read())")
+            for _ in 0..<2 { #expect(await server.exits.next().isNormal) }
+            let count = try #require(await lines.next().fields["count"].flatMap { Int($0) })
+            #expect((12_000_000 - client.read()...12_000_000).contains(count))
         }
 
         @Test("stalled output does not use up the shutdown timeout of the parent")

@@ -24,8 +24,6 @@ private struct Relay: ConnectionBehavior {
         other = child
     }
 
-    func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) { connection.finish() }
-
     func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
         if !isLost { connection.pauseInput() }
         other?.send(.bytes(bytes))

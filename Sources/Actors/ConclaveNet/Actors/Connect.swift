@@ -9,12 +9,12 @@ extension ActorSystem {
     /// ```
     ///
     /// Returns at once. The actor may send before it is connected; the bytes wait. If the attempt fails,
-    /// ``ConnectionBehavior/inputEnded(_:_:)`` is called. The kernel may take minutes to notice that a machine does not
-    /// answer.
+    /// ``ConnectionBehavior/inputEnded(_:_:)`` is called, and by default fails the actor. The kernel may take minutes
+    /// to notice that a machine does not answer.
     ///
     /// - Parameters:
     ///   - address: where a server listens.
-    ///   - outputLimitBytes: the maximum number of unsent bytes. See ``Connection/send(_:)``.
+    ///   - outputLimitBytes: ``Connection/send(_:)`` throws while this many bytes are unsent.
     ///   - makeActor: makes the behaviour. The actor is not restarted. To reconnect, call this method again.
     /// - Throws: `SocketError` if the attempt fails at once, for example without file descriptors, or what spawning
     ///   throws.
@@ -43,7 +43,7 @@ extension ActorSystem {
     /// - Parameters:
     ///   - host: where a server listens. Each start looks up the name, and tries its addresses one after another.
     ///   - timeout: for the lookup and all addresses together.
-    ///   - outputLimitBytes: the maximum number of unsent bytes. See ``Connection/send(_:)``.
+    ///   - outputLimitBytes: ``Connection/send(_:)`` throws while this many bytes are unsent.
     ///   - name: the actor's name, unique among its siblings.
     ///   - options: how the actor is restarted and stopped.
     ///   - makeActor: makes the behaviour, once for each connection.

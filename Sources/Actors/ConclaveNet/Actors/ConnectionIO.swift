@@ -127,14 +127,22 @@ package final class ConnectionIO {
         watch.cancel()
     }
 
-    /// Like `close`, but flushed bytes still arrive if the other side sends more. See `ClosingSockets`.
-    package func finish() { finish(in: nil) }
+    /// Like `close`, but the other side gets an error instead of the end of the stream.
+    func reset() {
+        // The option fails only if the connection is already lost.
+        guard let watch, (try? socket?.descriptor.set(.resetOnClose)) != nil else { return close() }
+        self.watch = nil
+        watch.cancel()
+    }
 
-    func finish(in group: ClosingSockets.Group?) {
+    /// Like `close`, but flushed bytes still arrive if the other side sends more. See `ClosingSockets`.
+    package func finish() { finish(in: nil, isPromised: false) }
+
+    func finish(in group: ClosingSockets.Group?, isPromised: Bool) {
         guard let watch, let socket, isConnected else { return close() }
         self.watch = nil
         watch.cancel()
-        ClosingSockets.shared.add(socket, to: group)
+        ClosingSockets.shared.add(socket, to: group, isPromised: isPromised)
     }
 
     /// See `BufferUse`.

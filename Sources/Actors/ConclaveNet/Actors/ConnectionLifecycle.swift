@@ -22,7 +22,7 @@ struct ConnectionLifecycle: Sendable {
         case failed(SocketError)
         /// A hook has received the error.
         case reported(SocketError)
-        /// Only a default hook has received the error. Dropped output ends the actor.
+        /// Only a default hook has received the error, so the actor ends.
         case unhandled(SocketError)
     }
 
@@ -64,8 +64,11 @@ struct ConnectionLifecycle: Sendable {
 
     var unreportedFailure: SocketError? { if case .failed(let error) = output { error } else { nil } }
 
-    /// Whether the actor or the other side has begun an orderly end. A shutdown then waits for the output.
+    /// Whether the actor or the other side has begun an orderly end.
     var isClosing: Bool { owner == .answering || owner == .finishing || output == .closing || input == .ended }
+
+    /// Whether the actor has said that no more output follows.
+    var isOutputComplete: Bool { owner == .finishing || output == .closing || output == .closed }
 
     mutating func handle(_ event: Event) {
         switch (event, input, output, owner) {

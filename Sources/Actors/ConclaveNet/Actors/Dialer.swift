@@ -23,7 +23,7 @@ final class Dialer {
     /// When the lookup or the current attempt times out.
     private(set) var stepDeadline: UInt64?
 
-    var isForHost: Bool { deadline != nil }
+    let peer: ConnectionDriver.Peer
 
     /// Makes one attempt without a timeout.
     init(to address: SocketAddress, _ limits: ConnectionLimits, _ events: any SocketEvents, _ owner: ResourceOwner)
@@ -32,6 +32,7 @@ final class Dialer {
         self.owner = owner
         self.events = events
         self.limits = limits
+        peer = address
         deadline = nil
         state = try Self.attempt(address, limits, events, owner)
     }
@@ -47,6 +48,7 @@ final class Dialer {
         self.owner = owner
         self.events = events
         self.limits = limits
+        peer = host
         deadline = owner.now.addingWithoutOverflow(timeout.nanoseconds)
         stepDeadline = deadline
         let lookup = Lookup()

@@ -1,4 +1,4 @@
-/// Decides how long a shutdown waits for output. A pure value. Times are in nanoseconds.
+/// Decides how long the end of an actor waits for output. A pure value. Times are in nanoseconds.
 struct DrainProgress: Sendable {
     /// The kernel has no event for an acknowledgement, so a drain asks at this interval.
     static let acknowledgementInterval: UInt64 = 20_000_000
@@ -6,8 +6,6 @@ struct DrainProgress: Sendable {
     private static let stallLimit: UInt64 = 5_000_000_000
 
     private var last: (time: UInt64, leftBytes: Int)?
-
-    var hasBegun: Bool { last != nil }
 
     /// When the drain ends unless it makes further progress.
     mutating func end(leftBytes: Int, now: UInt64, deadline: UInt64) -> UInt64 {

@@ -100,7 +100,8 @@ struct InputQueue: Sendable {
         hasBacklog = isHeld || (hasBacklog && !isEmpty)
         if case .overflowing = state { return }
         if isHeld, count >= readAheadBytes {
-            state = .overflowing(answerLimitBytes: answerBytes + min(limitBytes - unsentBytes, readAheadBytes) / 8)
+            let roomBytes = max(0, limitBytes - unsentBytes)
+            state = .overflowing(answerLimitBytes: answerBytes + min(roomBytes, readAheadBytes) / 8)
         }
     }
 
@@ -108,6 +109,6 @@ struct InputQueue: Sendable {
     mutating func update(hasSharedRoom: Bool) {
         self.hasSharedRoom = hasSharedRoom
         guard state == .held, !hasSharedRoom else { return }
-        state = .crowded(answerLimitBytes: answerBytes + min(limitBytes - answerBytes, highWaterBytes) / 8)
+        state = .crowded(answerLimitBytes: answerBytes + min(max(0, limitBytes - answerBytes), highWaterBytes) / 8)
     }
 }

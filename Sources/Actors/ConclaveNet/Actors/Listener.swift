@@ -27,6 +27,7 @@ public struct Listener<Accepted: Behavior>: Behavior {
     private let events: (any SocketEvents)?
     private let makeActor: @Sendable (Socket, ActorSystem) throws -> Accepted
     private var connections = 0
+    private var closingGroup: ClosingSockets.Group?
     private var attachResource: (@Sendable () throws -> Void)?
 
     /// `makeActor` makes the behaviour that owns an accepted socket. For the other parameters, see `Acceptor`.
@@ -67,8 +68,8 @@ public struct Listener<Accepted: Behavior>: Behavior {
     public mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
         guard message.event != .connectionEnded else { return connections -= 1 }
         var count = connections
-        acceptor.receive(message, context) { [maximumConnections, makeActor] socket in
-            guard count < maximumConnections else { return false }
+        acceptor.receive(message, context) { [maximumConnections, makeActor, closingGroup] socket in
+            guard count + (closingGroup?.excessCount ?? 0) < maximumConnections else { return false }
             let connection = try context.spawnWithoutCaller(ConnectionFactory(socket, context.system, makeActor).make)
             context.monitor(connection) { _ in .connectionEnded }
             count += 1
@@ -84,7 +85,7 @@ extension Listener where Accepted: ConnectionBehavior {
     /// - Parameters:
     ///   - socket: a socket from ``Socket/listen(on:backlog:)``.
     ///   - maximumConnections: how many connections are served at a time.
-    ///   - outputLimitBytes: the maximum number of unsent bytes per connection. See ``Connection/send(_:)``.
+    ///   - outputLimitBytes: ``Connection/send(_:)`` throws while a connection has this many unsent bytes.
     ///   - readAheadLimitBytes: while a client does not read, its connection reads ahead up to `outputLimitBytes`. The
     ///     connections share this limit for that, and two at a time may exceed it. It must not be negative, and `.max`
     ///     means no shared limit. Nil means 32 MiB, or twice the output limit if that is more.
@@ -137,8 +138,9 @@ extension Listener where Accepted: ConnectionBehavior {
             }
             return try makeActor(connection)
         }
+        closingGroup = group
         attachResource = {
-            _ = try ResourceOwner.attach(turn: { (_: inout Self, _) in }, { ListenerResource(group, $0) })
+            _ = try ResourceOwner.attach(turn: { (_: inout Self, _) in }, { ListenerResource(group, log, $0) })
         }
     }
 }

@@ -1,14 +1,51 @@
 import Conclave
 
-/// Lets the connections of one listener log each kind of line at most once a minute.
+/// What a connection can lose at its end. The raw value is the event of the log line.
+enum ConnectionLoss: String, CaseIterable {
+    case outputDropped, outputUnacknowledged, resultsDropped
+
+    func text(_ count: Int) -> String {
+        switch self {
+        case .outputDropped: "\(count) undelivered bytes"
+        case .outputUnacknowledged: "\(count) unacknowledged bytes"
+        case .resultsDropped: "\(count) unfinished calls of ask or run"
+        }
+    }
+}
+
+/// Lets the connections of one listener give each kind of warning at most once a minute.
 final class ListenerLog: Sendable {
-    enum Kind { case cancelledWork, sharedLimit }
+    /// The losses of one kind that no warning has counted yet.
+    struct Omitted {
+        var connections = 0
+        var count = 0
+    }
 
     private static let intervalNanoseconds: UInt64 = 60_000_000_000
 
-    private let limits = Guarded<[Kind: WarningLimit]>([:])
+    private let sharedLimit = Guarded(WarningLimit())
+    private let losses = Guarded<[ConnectionLoss: (limit: WarningLimit, omitted: Omitted)]>([:])
 
-    func allows(_ kind: Kind, at now: UInt64) -> Bool {
-        limits.withLock { $0[kind, default: WarningLimit()].allows(at: now, every: Self.intervalNanoseconds) }
+    func allowsSharedLimit(at now: UInt64) -> Bool {
+        sharedLimit.withLock { $0.allows(at: now, every: Self.intervalNanoseconds) }
+    }
+
+    /// Returns the earlier losses that this warning must include, or nil if it is omitted itself.
+    func record(_ loss: ConnectionLoss, count: Int, at now: UInt64) -> Omitted? {
+        losses.withLock { losses in
+            var entry = losses[loss] ?? (WarningLimit(), Omitted())
+            defer { losses[loss] = entry }
+            if entry.limit.allows(at: now, every: Self.intervalNanoseconds) {
+                return exchange(&entry.omitted, with: Omitted())
+            }
+            entry.omitted.connections += 1
+            entry.omitted.count += count
+            return nil
+        }
+    }
+
+    func takeOmitted() -> [(ConnectionLoss, Omitted)] {
+        let all = losses.withLock { exchange(&$0, with: [:]) }
+        return ConnectionLoss.allCases.map { ($0, all[$0]?.omitted ?? Omitted()) }.filter { $1.connections > 0 }
     }
 }

@@ -50,6 +50,9 @@ package struct SendBuffer: ~Copyable {
         return true
     }
 
+    /// For an owner that applies the limit itself.
+    mutating func appendBeyondLimit(_ bytes: [UInt8]) { bytes.withUnsafeBytes { queue.append($0) } }
+
     package mutating func removeAll() { queue.removeAll() }
 
     package mutating func freeIfEmpty() { queue.freeIfEmpty() }

@@ -182,6 +182,9 @@ extension Socket {
         /// Unanswered probes that end the connection.
         let count: Int32
 
+        /// The default of each `Connection`.
+        static let standard = Probing(after: .seconds(60), every: .seconds(10), count: 6)
+
         package init(after idle: Duration, every interval: Duration, count: Int32) {
             self.idle = idle
             self.interval = interval

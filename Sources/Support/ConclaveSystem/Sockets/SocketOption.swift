@@ -11,6 +11,8 @@ package enum SocketOption {
     case noDelay
     /// Probes an idle connection, and ends it after `count` probes without an answer. The times count whole seconds.
     case keepAlive(after: Duration, every: Duration, count: Int32)
+    /// Closing the descriptor resets the connection, and drops the output that the kernel holds.
+    case resetOnClose
     /// The kernel takes no more output while this much is unsent. Bytes in flight do not count. Only Linux has it.
     case unsentLimit(bytes: Int)
     /// Keeps the kernel's buffer for input at its size, or lets it grow again. Only Linux has it, from 5.15 on.
@@ -35,6 +37,7 @@ extension FileDescriptor {
             #endif
             try set(tcp, TCP_KEEPINTVL, to: Int32(interval.components.seconds))
             try set(tcp, TCP_KEEPCNT, to: count)
+        case .resetOnClose: try set(SOL_SOCKET, SO_LINGER, to: linger(l_onoff: 1, l_linger: 0))
         case .unsentLimit(let bytes): try setUnsentLimit(bytes)
         case .receiveBufferLock(let isLocked): try setReceiveBufferLock(isLocked)
         case .blockingTimeout(let seconds):

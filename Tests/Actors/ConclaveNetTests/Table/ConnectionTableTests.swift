@@ -7,22 +7,25 @@ extension Loopback {
     /// all. Those rows set their option. A change of a rule must keep each row as it is.
     @Suite("Ordinary servers on TCP") struct ConnectionTableTests {
         private static let ends: [TableRow] = [
-            .chat("a chat with silent clients", talks: false),
-            .chat("a chat with clients that talk", talks: true),
+            .chat("a chat with silent clients, with finish() in inputEnded", talks: false, subscribes: false),
+            .chat("a chat with clients that talk, with finish() in inputEnded", talks: true, subscribes: false),
+            .chat("a chat that subscribes, with silent clients", talks: false, subscribes: true),
+            .chat("a chat that subscribes, with clients that talk", talks: true, subscribes: true),
+            // Each of these waits for jobs like a long poll, so it calls `finish()` in `inputEnded`.
             .pull("jobs by run", asks: false, .silent),
             .pull("jobs by run, acknowledged", asks: false, .acknowledges),
             .pull("jobs by ask", asks: true, .silent),
             .pull("jobs by ask, acknowledged", asks: true, .acknowledges),
             .pull("jobs by ask, put back", asks: true, .requeues),
             .pull("jobs by ask, after a greeting", asks: true, .greets),
-            .pull("jobs by ask, for credit, with finish() in inputEnded", asks: true, .givesCredit),
-            .session("a session by ask, with awaitsInitialWork", asks: true, .plain),
-            .session("a session by ask that ends late, with awaitsInitialWork", asks: true, .endsLate),
-            .session("a session by ask that greets, with awaitsInitialWork", asks: true, .greets),
-            .session("a session by run, with awaitsInitialWork", asks: false, .plain),
-            .session("a session by run that ends late, with awaitsInitialWork", asks: false, .endsLate),
-            .session("a report by ask, with awaitsInitialWork", asks: true, .reports),
-            .session("a report by run, with awaitsInitialWork", asks: false, .reports),
+            .pull("jobs by ask, for credit", asks: true, .givesCredit),
+            .session("a session by ask", asks: true, .plain),
+            .session("a session by ask that ends late", asks: true, .endsLate),
+            .session("a session by ask that greets", asks: true, .greets),
+            .session("a session by run", asks: false, .plain),
+            .session("a session by run that ends late", asks: false, .endsLate),
+            .session("a report by ask", asks: true, .reports),
+            .session("a report by run", asks: false, .reports),
             .session("a report that a message begins", asks: true, .reportsByMessage),
         ]
 

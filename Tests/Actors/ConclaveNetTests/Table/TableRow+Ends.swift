@@ -45,14 +45,18 @@ extension ActorRef<JobQueue.Message> {
 // The servers whose clients leave, or close their half early.
 extension TableRow {
     /// Each actor follows a room's events for as long as it lives. A listener for ten serves thirty clients in turn.
-    static func chat(_ name: String, talks: Bool) -> Self {
+    static func chat(_ name: String, talks: Bool, subscribes: Bool) -> Self {
         Self(testDescription: name) { site in
-            let events = Channel<UInt8>(capacity: 1)
-            let server = try site.serve(connections: 10) {
+            let room = Topic<UInt8>()
+            let server = try site.serve(connections: 10, finishesAtEnd: !subscribes) {
                 Script(
                     started: Code { connection, context in
                         try connection.send([0])
-                        context.run({ while try await events.receive() != nil {} }) { _ in Code { _, _ in } }
+                        if subscribes {
+                            context.subscribe(to: room.events()) { _ in Code { _, _ in } }
+                        } else {
+                            context.run({ for await _ in room.events() {} }) { _ in Code { _, _ in } }
+                        }
                     }
                 )
             }
@@ -72,7 +76,7 @@ extension TableRow {
         case acknowledges
         /// Its actor returns the jobs that it has not acknowledged.
         case requeues
-        /// Its actor takes the next job only after an acknowledgement. That is a long poll, and needs its remedy.
+        /// Its actor takes the next job only after an acknowledgement.
         case givesCredit
     }
 
@@ -81,7 +85,7 @@ extension TableRow {
         Self(testDescription: name) { site in
             let first: UInt8 = 200
             let queue = try site.system.spawn { JobQueue() }
-            let server = try site.serve(finishesAtEnd: consumer == .givesCredit) {
+            let server = try site.serve(finishesAtEnd: true) {
                 let open = Pile()
                 @Sendable func pull(_ context: borrowing Context<Code>) {
                     queue.take(asks: asks, context) { job in
@@ -127,7 +131,7 @@ extension TableRow {
         case endsLate
         /// The client sends nothing, and gets the result of the opening.
         case reports
-        /// The same, but a message begins the work. So it is no initial work, and needs no option.
+        /// The same, but a message begins the work.
         case reportsByMessage
     }
 
@@ -150,7 +154,6 @@ extension TableRow {
                 return Script(
                     started: Code { connection, context in
                         guard session != .reportsByMessage else { return context.myself.send(open) }
-                        connection.awaitsInitialWork = true
                         if session == .greets { try connection.send([1]) }
                         try open.run(connection, context)
                     },

@@ -54,7 +54,6 @@ private struct Import: ConnectionBehavior {
     var isBusy = true
 
     func started(_ context: borrowing Context<Message>) {
-        connection.awaitsInitialWork = true
         context.run(openSession) { $0 }
     }
 
@@ -119,8 +118,6 @@ private struct JobSource: AsyncBehavior {
 
 /// Lets a connection's actor wait for a byte, with an ask or with background work.
 private nonisolated struct Jobs {
-    struct Planted: Error {}
-
     let channel = Channel<UInt8>(capacity: 10)
     private let source: ActorRef<Reply<UInt8?>>?
 
@@ -129,17 +126,16 @@ private nonisolated struct Jobs {
     }
 
     /// Sends the next `count` jobs to the other side.
-    func forward(_ count: Int, throwing: Bool = false) -> Code {
+    func forward(_ count: Int) -> Code {
         Code { _, context in
             func message(_ job: Result<UInt8?, any Error>) -> Code {
                 Code { connection, context in
                     try connection.send([job.get() ?? 0])
                     if count > 1 { try forward(count - 1).run(connection, context) }
-                    if throwing { throw Planted() }
                 }
             }
             if let source {
-                context.ask(source, { $0 }) { message($0) }
+                context.ask(source, timeout: .seconds(3600), { $0 }) { message($0) }
             } else {
                 context.run({ try await channel.receive() }, then: message)
             }
@@ -148,8 +144,8 @@ private nonisolated struct Jobs {
 }
 
 extension Loopback {
-    /// The clock stands still, so no time limit ends a connection.
-    @Suite("Work that a connection begins at its start") struct InitialWorkTests {
+    /// Only the tests move the clock.
+    @Suite("A half-close") struct HalfCloseTests {
         private let clock = StoppedClock()
         private let system: ActorSystem
 
@@ -168,44 +164,26 @@ extension Loopback {
             return try RawClient(to: try #require(socket.localAddress))
         }
 
-        @Test("it does not delay the end, nor does work that its results begin", arguments: [true, false], [0, 3])
-        func departure(asks: Bool, results: Int) async throws {
-            for waitsForOpening in [true, false] {
-                let jobs = try Jobs(asks: asks, in: system)
-                let client = try connect {
-                    Starter(connection: $0, waitsForOpening: waitsForOpening, start: jobs.forward(.max))
-                }
-                for _ in 0..<results { try await jobs.channel.send(1) }
-                #expect(client.read(results) == results)
-                client.closeOutput()
-                #expect(client.untilClosed() == [])
+        @Test("it cancels no work, however long that takes", arguments: [true, false], [true, false])
+        func slowWork(asks: Bool, waitsForOpening: Bool) async throws {
+            let jobs = try Jobs(asks: asks, in: system)
+            let actors = Inbox<ActorRef<Code>>()
+            let start = Code { connection, context in
+                try jobs.forward(2).run(connection, context)
+                context.subscribe(to: Topic<Int>().events()) { _ in Code { _, _ in } }
+                actors.add(context.myself)
             }
-            await shutdown()
-        }
-
-        @Test("it is cancelled while the work of a later message is awaited", arguments: [true, false], [true, false])
-        func otherWork(asks: Bool, resultThrows: Bool) async throws {
-            let initial = try Jobs(asks: asks, in: system)
-            let requested = try Jobs(asks: !asks, in: system)
-            let listener = try Socket.listen(on: .loopback(port: 0))
-            var options = SpawnOptions()
-            options.onFailure = { _ in .resume }
-            let actor = try system.connect(toHost: HostAddress(try #require(listener.localAddress)), options: options) {
-                Starter(connection: $0, waitsForOpening: true, start: initial.forward(.max, throwing: resultThrows))
-            }
-            let peer = try RawClient(acceptedBy: listener)
-            try await initial.channel.send(1)
-            #expect(peer.read(1) == 1)
-            actor.send(requested.forward(2))
-            await actor.inspect { _ in }
-            peer.closeOutput()
+            let client = try connect { Starter(connection: $0, waitsForOpening: waitsForOpening, start: start) }
+            let actor = await actors.next()
+            client.closeOutput()
             while await actor.inspect({ $0.resource.driver.withLock { $0.life.owner == .running } }) {}
-            let progress = Inbox<ActorProgress>()
-            actor.send(Code { _, context in progress.add(context.progress) })
-            let open = await progress.next()
-            try #require(open.awaitsReply == !asks && open.awaitsBackgroundWork == asks)
-            for job: UInt8 in [2, 3] { try await requested.channel.send(job) }
-            #expect(peer.untilClosed() == [2, 3])
+            for job: UInt8 in [1, 2] {
+                clock.advance(by: .seconds(600))
+                await actor.inspect { _ in }
+                try await jobs.channel.send(job)
+                #expect(client.read(1) == 1)
+            }
+            #expect(client.ending() == .endOfStream)
             await shutdown()
         }
 
@@ -270,21 +248,6 @@ extension Loopback {
             while missing > 0 { missing -= await sizes.next() }
             actor.kill()
             await shutdown()
-        }
-
-        @Test("a listener logs once a minute that a close has cancelled initial work", arguments: [true, false])
-        func logLine(hasWork: Bool) async throws {
-            let lines = Guarded<[String]>([])
-            system.onLog(from: .info) { line in lines.withLock { $0.append(line.text) } }
-            let jobs = try Jobs(asks: true, in: system)
-            let start = hasWork ? jobs.forward(1) : Code { _, _ in }
-            let first = try connect { Starter(connection: $0, waitsForOpening: false, start: start) }
-            for client in [first, try RawClient(to: try #require(first.socket.remoteAddress))] {
-                client.closeOutput()
-                #expect(client.untilClosed() == [])
-            }
-            await shutdown()
-            #expect(lines.withLock { $0.count { $0.contains("awaitsInitialWork") } } == (hasWork ? 1 : 0))
         }
     }
 }
