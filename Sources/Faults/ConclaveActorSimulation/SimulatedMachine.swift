@@ -58,10 +58,8 @@ public final class SimulatedMachine: Sendable {
         let scheduler = MachineScheduler(machine: number, world)
         let watch = world.isExplored ? HandlerWatch(world) : nil
         let system = ActorSystem(name, scheduler: scheduler, time: time, instrument: watch)
-        if world.isExplored {
-            // The failures that a crash causes are not the program's.
-            system.onEvent { [weak self] in if let self, isUp { world.observe($0, on: name) } }
-        }
+        // The failures that a crash causes are not the program's.
+        system.onEvent { [weak self] in if let self, isUp { world.observe($0, on: name) } }
         running.withLock { $0 = (system, time) }
         world.record(.boot, machine: number, "")
         try world.onHomeThread { try boot(self) }

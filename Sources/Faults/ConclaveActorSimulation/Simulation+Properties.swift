@@ -98,15 +98,15 @@ extension Simulation {
         return actor.simulatedState(as: type)
     }
 
-    /// Lets actors fail without failing a run of `explore`, for a test of supervision.
+    /// Lets actors fail without failing the run, for a test of supervision.
     ///
     /// ```swift
     /// simulation.allowFailures { path, error in path == "/parser" && error is DecodingError }
     /// ```
     ///
     /// This also covers a durable actor's message that is set aside. Its path is the kind and the key, as in
-    /// `order/17`, and the error's description is the reason. It also covers a handler or an attempt that may wait for
-    /// real time. The description is then "may wait for real time", and a job's path is its kind and its key.
+    /// `order/17`, and the error's description is the reason. In `explore`, it also covers a handler or an attempt that
+    /// may wait for real time. The description is then "may wait for real time", and a job's path is its kind and key.
     ///
     /// - Parameter isExpected: gets the actor's path and its error. By default, all failures are expected.
     public func allowFailures(

@@ -1,5 +1,4 @@
 internal import Conclave
-internal import ConclaveSystem
 internal import Synchronization
 
 /// Runs unmodified actors on one thread, under virtual time, in an order drawn from a seed.
@@ -19,6 +18,10 @@ internal import Synchronization
 /// The same seed gives the same steps and the same `signature`, if actors depend on nothing but their messages. Using a
 /// `Task`, a dispatch queue, a socket or a thread fails the run when it is noticed. Real clocks and random numbers are
 /// only noticed by `twice(seed:_:)`.
+///
+/// As in `explore`, the run fails if an actor fails, unless ``allowFailures(where:)`` allows that. It also fails if a
+/// durable actor's message is set aside when `run`, `advance` or a similar call returns. End a test with ``settle()``,
+/// so that the actors handle the messages that still wait.
 ///
 /// If the process crashes, it first prints the seed to standard error. Use a simulation from one thread at a time.
 public final class Simulation: Sendable {
@@ -46,14 +49,6 @@ public final class Simulation: Sendable {
     package let world: SimulatedWorld
     private let outside: MachineScheduler
     private let machines = Mutex<[SimulatedMachine]>([])
-    private let runs = Mutex(Runs())
-
-    /// The calls of `run` and `advance`, which throw the simulation's failure.
-    private struct Runs {
-        var openCount = 0
-        /// A failure since the last call, which nothing has thrown yet.
-        var lateFailure: SimulationError?
-    }
 
     /// Creates a simulation without machines.
     ///
@@ -111,19 +106,31 @@ public final class Simulation: Sendable {
     /// try Simulation.twice(seed: 7) { simulation in try twoTellers(simulation) }
     /// ```
     ///
+    /// As in `explore`, the actors that are ready when `body` returns still run.
+    ///
     /// - Returns: the result of the first run.
-    /// - Throws: any error from `body` in the first run, or its ``fail(_:)``; `SimulationError.notRepeatable` if the
-    ///   second run differs.
+    /// - Throws: any error from `body` in the first run, or a failure of that run that no call has thrown;
+    ///   `SimulationError.notRepeatable` if the second run differs.
     public static func twice<Value>(seed: UInt64, _ body: (Simulation) throws -> Value) throws -> Value {
         let first = Simulation(seed: seed)
         let value = try body(first)
-        if let failure = first.lateFailure { throw failure }
+        try first.finish()
         let second = Simulation(seed: seed)
-        do { _ = try body(second) } catch { throw SimulationError.notRepeatable }
-        guard first.signature == second.signature, second.lateFailure == nil else {
+        do {
+            _ = try body(second)
+            try second.finish()
+        } catch {
             throw SimulationError.notRepeatable
         }
+        guard first.signature == second.signature else { throw SimulationError.notRepeatable }
         return value
+    }
+
+    /// Runs what the body of `twice` has left ready. Throws any failure, unless the body has caught it.
+    private func finish() throws {
+        if let failure = lateFailure { throw failure }
+        guard world.currentFailure == nil else { return }
+        try checked { world.runReadyWork(atMost: ExploredSchedule.unfairSteps) }
     }
 
     // MARK: Running
@@ -178,19 +185,23 @@ public final class Simulation: Sendable {
     /// - Throws: `SimulationError`.
     public func advance(by duration: Duration) throws {
         let end = world.moment(after: duration)
-        running { while world.step(until: end) {} }
-        if let failure = world.currentFailure { throw failure }
+        try running { while world.step(until: end) {} }
         world.passTime(to: end)
     }
 
-    /// The caller must throw the simulation's failure.
-    private func running<Value>(_ body: () throws -> Value) rethrows -> Value {
-        runs.withLock { runs in
-            runs.openCount += 1
-            runs.lateFailure = nil
-        }
-        defer { runs.withLock { $0.openCount -= 1 } }
-        return try world.onHomeThread(body)
+    private func running<Value>(_ body: () throws -> Value) throws -> Value {
+        try checked { try world.onHomeThread(body) }
+    }
+
+    /// Runs one of the test's calls, and then throws the simulation's failure.
+    func checked<Value>(_ body: () throws -> Value) throws -> Value {
+        let isOutermost = world.failures.beginCall()
+        defer { world.failures.endCall() }
+        let value = try body()
+        // `explore` checks this when its body returns. A single run cannot know which call is the last.
+        if isOutermost, !world.isExplored { checkSetAsideMessages() }
+        if let failure = world.currentFailure { throw failure }
+        return value
     }
 
     /// Runs everything that is ready, without letting time pass.
@@ -253,18 +264,9 @@ public final class Simulation: Sendable {
     ///
     /// If no such function runs, the next one throws, or the enclosing `explore` or `twice`. None may follow, so
     /// outside of `explore` the message is then also printed to standard error. End such a test with ``settle()``.
-    public func fail(_ complaint: String) {
-        let failure = SimulationError.violation(complaint)
-        let isFirst = world.locked { $0.failure == nil }
-        world.fail(failure)
-        guard isFirst, !world.isExplored, runs.withLock({ $0.openCount == 0 }) else { return }
-        runs.withLock { $0.lateFailure = failure }
-        // Not in `deinit`, which never runs if an actor holds the simulation.
-        let line = "Simulation(seed: \(seed)) has FAILED: \(complaint)\nThe next run, advance or settle throws this.\n"
-        try? FileDescriptor.standardError.writeAll(Array(line.utf8))
-    }
+    public func fail(_ complaint: String) { world.fail(violation: complaint) }
 
-    package var lateFailure: SimulationError? { runs.withLock { $0.lateFailure } }
+    package var lateFailure: SimulationError? { world.failures.unthrown }
 
     /// Creates an independent generator, for example for a client. Other draws do not change its numbers.
     public func makeRandom() -> SimulationRandom { SimulationRandom(seed: world.draw()) }

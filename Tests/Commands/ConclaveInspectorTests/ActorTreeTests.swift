@@ -41,6 +41,7 @@ struct ActorTreeTests {
     private let viewer: Viewer
 
     init() throws {
+        simulation.allowFailures()
         system = try simulation.machine("shop") { _ in }.system
         workers = try system.spawnSupervisor("workers") { context in
             try (0..<30).map { try context.spawn("w\($0)", options: .permanent) { Worker() } }

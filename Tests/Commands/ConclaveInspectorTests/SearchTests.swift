@@ -72,6 +72,7 @@ struct SearchTests {
     private let servers: SimulatedActorCluster<InspectedProgram>
 
     init() throws {
+        simulation.allowFailures { _, error in "\(error)".contains("Declined") }
         servers = try SimulatedActorCluster(simulation, servers: 2) { cluster in
             if cluster.id == NodeID(1) {
                 _ = try cluster.host(Order.self)

@@ -289,6 +289,7 @@ struct ContractWorld {
         var configuration = Simulation.Configuration()
         if seed % 2 == 1 { configuration.schedule = .priorities(changePoints: 3, expectedSteps: 400) }
         let simulation = Simulation(seed: seed, configuration)
+        simulation.allowFailures { _, error in error is Planned }
         let watchers = Watchers(simulation)
         let randoms = (0..<clients).map { _ in simulation.makeRandom() }
         _ = try simulation.machine("one") { machine in

@@ -103,6 +103,7 @@ import Testing
     func failedStart() throws {
         struct NotFound: Error {}
         let simulation = Simulation(seed: 1)
+        simulation.allowFailures { _, error in error is NotFound }
         let machine = try simulation.machine("bank") { _ in }
         let saved = Saved()
         let tries = Mutex(0)

@@ -64,10 +64,15 @@ struct Participants {
         return clusterModules.contains(name.prefix { $0 != "." }) && !name.contains("<")
     }
 
+    static func role(of behavior: Any.Type) -> Participant.Role {
+        let module = String(reflecting: behavior).prefix { $0 != "." }
+        return module == "Conclave" ? .library : clusterModules.contains(module) ? .cluster : .user
+    }
+
     mutating func number(of actor: ActorInfo) -> Int {
         if let known = actors[actor] { return known }
         let path = actor.path
-        let role = role(of: actor.behaviorType)
+        let role = cachedRole(of: actor.behaviorType)
         hasCluster = hasCluster || role == .cluster
         let isNumbered = role == .user && path.hasSuffix("/" + actor.behaviorName)
         actors[actor] = add(path, on: actor.systemName, role, isNumbered: isNumbered)
@@ -114,11 +119,9 @@ struct Participants {
         return all.count - 1
     }
 
-    private mutating func role(of behavior: Any.Type) -> Participant.Role {
+    private mutating func cachedRole(of behavior: Any.Type) -> Participant.Role {
         if let known = roles[ObjectIdentifier(behavior)] { return known }
-        let module = String(reflecting: behavior).prefix { $0 != "." }
-        let role: Participant.Role =
-            module == "Conclave" ? .library : Self.clusterModules.contains(module) ? .cluster : .user
+        let role = Self.role(of: behavior)
         roles[ObjectIdentifier(behavior)] = role
         return role
     }

@@ -1,6 +1,7 @@
-// What an explored run does when actors send, ask and fail.
+// What an explored run does when actors send and ask, and what any run does when they fail.
 
 internal import Conclave
+internal import Synchronization
 
 extension SimulatedWorld {
     func observe(_ effect: SimulatedEffect) {
@@ -84,7 +85,8 @@ extension SimulatedWorld {
     /// Fails the run if an actor has failed that should not.
     func observe(_ event: SystemEvent, on machine: String) {
         func record(_ path: String, _ text: @autoclosure () -> String) {
-            guard let participant = locked({ $0.explored?.schedule.participants.number(at: path, on: machine) }),
+            guard isExplored,
+                let participant = locked({ $0.explored?.schedule.participants.number(at: path, on: machine) }),
                 locked({ $0.recordsStory && $0.belongsToUser(participant) })
             else { return }
             let text = text()
@@ -102,19 +104,25 @@ extension SimulatedWorld {
     }
 
     private func checkFailure(_ error: any Error, of path: String, on machine: String) {
-        let (participant, isInternal, wasLate, hasFaults) = locked { state in
+        let (participant, role, wasLate, hasFaults) = locked { state in
             let participant = state.explored?.schedule.participants.number(at: path, on: machine)
             let role = participant.flatMap { state.explored?.schedule.participants.all[$0].role }
-            return (participant, role == .cluster, state.explored?.hasTimeoutFromLateness == true, state.faultLanes > 0)
+            return (participant, role, state.explored?.hasTimeoutFromLateness == true, state.faultLanes > 0)
         }
+        let isInternal = (role ?? roleOfRunningActor(at: path)) == .cluster
         // Under faults, a restart is the usual reaction to an ask that times out.
         if isInternal || hasFaults && error.isAskTimeout || properties.allows(error, at: path) { return }
-        let violation = "the actor \(path) failed: \(error)"
         locked { state in
             if state.failure == nil, let participant { state.explored?.story?.failedActors = [participant] }
             if state.failure == nil, wasLate, error.isAskTimeout { state.explored?.isFailureIgnored = true }
-            state.fail(.violation(violation))
         }
+        fail(violation: "the actor \(path) failed: \(error)")
+    }
+
+    /// Nil if another actor runs, as when the first start fails within `spawn`.
+    private func roleOfRunningActor(at path: String) -> Participant.Role? {
+        guard let actor = runningActor.withLock({ $0 }), actor.path == path else { return nil }
+        return Participants.role(of: actor.behaviorType)
     }
 
     /// Fails the run because a condition of `always` is false after a step of `participant`.

@@ -1,4 +1,4 @@
-// The failures of an explored run that no step and no condition shows.
+// The failures of a run that no step and no condition shows.
 
 internal import Conclave
 

@@ -17,6 +17,10 @@ extension Simulation {
     /// - Throws: `SimulationError`.
     public func skip(by duration: Duration) throws {
         guard let tick = allMachines.compactMap({ $0.server?.tick }).max() else { return try advance(by: duration) }
+        try checked { try skip(by: duration, tick: tick) }
+    }
+
+    private func skip(by duration: Duration, tick: Duration) throws {
         let isEndless = world.moment(after: duration) > WorldState.lastMoment
         let end = min(world.moment(after: duration), WorldState.lastMoment)
         var servers = SkipGuard(tick: tick.nanoseconds)

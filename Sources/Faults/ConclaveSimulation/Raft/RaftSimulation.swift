@@ -39,6 +39,8 @@ package enum RaftSimulation {
         let period = options.workload.kind.isActorCluster ? 2 : oneMessageSeeds
         configuration.messagesPerBatch = seed.isMultiple(of: period) ? 1 : 16
         let simulation = Simulation(seed: seed, configuration)
+        // Workloads make actors fail and set messages aside on purpose. Their own checkers judge the effects.
+        simulation.allowFailures()
         do {
             return try PlantedBug.planting(options.faultInjection.bugAtSite) {
                 if options.profile.isLife { return try runLife(simulation, options) }

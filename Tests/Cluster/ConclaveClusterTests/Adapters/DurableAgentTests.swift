@@ -294,6 +294,7 @@ private struct Twins: DurableAgentState {
     @Test("a stored cast that throws holds up later ones until it is set aside")
     func storedCastThrows() throws {
         let pair = try ServerPair()
+        pair.simulation.allowFailures()
         let purse = try pair.home.agent(Purse.self, key: "ann")
         try pair.home.host(Shopper.self).send(.shop, to: "ann")
         try pair.simulation.advance(by: .seconds(5))
@@ -375,6 +376,7 @@ private struct Twins: DurableAgentState {
     @Test("a local agent takes the same functions, under its own error mode", .proves("function-4"))
     func localAgent() throws {
         let pair = try ServerPair()
+        pair.simulation.allowFailures { _, error in error is Purse.Overdrawn }
         try pair.simulation.run { () async throws in
             let purse = Agent(Purse(), in: pair.home.system)
             purse.cast(Earn(coins: 2))

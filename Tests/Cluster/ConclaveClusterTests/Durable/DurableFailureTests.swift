@@ -303,6 +303,7 @@ import Testing
     func poison() throws {
         final class Crash: Sendable { let server = Mutex<NodeID?>(nil) }
         let world = try DurableWorld()
+        world.simulation.allowFailures()
         let crash = Crash()
         let key = try world.key(on: Self.first)
         let bystander = try world.key(on: Self.first, prefix: "other")

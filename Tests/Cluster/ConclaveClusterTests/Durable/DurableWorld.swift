@@ -69,6 +69,7 @@ struct DurableWorld: Sendable {
     /// Returns when all servers own shards.
     init(seed: UInt64 = 1, servers count: Int = 3, options: (inout ActorClusterOptions) -> Void = { _ in }) throws {
         simulation = Simulation(seed: seed)
+        simulation.allowFailures { _, error in "\(error)".contains("Refusal") }
         servers = try SimulatedActorCluster(simulation, servers: count, options: options) { [ledger] cluster in
             cluster.system.onLog(from: .warning) { line in ledger.content.withLock { $0.lines.append(line.text) } }
             return try cluster.host(Journal.self)

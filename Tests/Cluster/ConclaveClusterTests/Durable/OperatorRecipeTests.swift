@@ -122,7 +122,9 @@ struct OperatorRecipeTests {
         setUp: @escaping @Sendable (ActorCluster) throws -> Void = { _ in },
         _ recipe: @escaping @Sendable (_ stage: Int, Console) async throws -> Void
     ) throws {
-        try RollingDeployment([Order.self], allowsReferences: false, setUp: setUp).run { stage, cluster in
+        let deployment = try RollingDeployment([Order.self], allowsReferences: false, setUp: setUp)
+        deployment.simulation.allowFailures { _, error in "\(error)".contains("NotPlaced") }
+        try deployment.run { stage, cluster in
             let console = try Console(cluster)
             try await console.place(stage)
             try await recipe(stage, console)

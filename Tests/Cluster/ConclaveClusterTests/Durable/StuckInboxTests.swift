@@ -109,6 +109,7 @@ private struct Porter: DurableBehavior {
     )
     func unreadableSend(discards: Bool) throws {
         let simulation = Simulation(seed: 1)
+        simulation.allowFailures()
         let isUpgraded = SharedValue(false)
         let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
             cluster.system.onLog { _ in }

@@ -179,6 +179,7 @@ import Testing
     @Test("a failed singleton restarts with its token, and moves if it keeps failing", .proves("unique-8"))
     func failures() throws {
         let world = try CounterCluster()
+        world.simulation.allowFailures { _, error in error is LedgerCounter.Failure }
         let host = world.host
         let token = world.token
         let router = try world.router(NodeID(2))
@@ -242,6 +243,7 @@ import Testing
     )
     func onlyHealthyServer(healthy: UInt64) throws {
         let world = try CounterCluster(servers: 4)
+        world.simulation.allowFailures { _, error in error is LedgerCounter.Failure }
         var routers: [ActorRef<LedgerCounter.Message>] = []
         // The healthy server offers last, so that the singleton begins on another one.
         for number in (1...4).filter({ $0 != healthy }) + [healthy] {

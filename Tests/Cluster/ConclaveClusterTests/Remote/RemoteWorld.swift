@@ -33,6 +33,7 @@ final class RemoteWorld: Sendable {
         _ body: @escaping @Sendable (RemoteWorld) async throws -> Void
     ) throws {
         let world = RemoteWorld(seed: seed)
+        world.simulation.allowFailures { _, error in error is RemoteJam }
         defer { for machine in world.machines.withLock({ $0 }).inOrder { machine.crash() } }
         for id in 1...servers { try world.add(id, of: servers, options) }
         try world.simulation.advance(by: .milliseconds(300))
