@@ -42,8 +42,9 @@ struct SimulatedBankDemo {
             print(found)
             demo.part("The same run again")
             let code = found.replayCode ?? ""
-            let again = Result { try Simulation.explore(replaying: code) { try day($0, isCareful: false) } }
-            demo.expect((try? again.get()) == nil, "seed \(found.seed) fails again")
+            do { try Simulation.explore(replaying: code) { try day($0, isCareful: false) } } catch {
+                demo.expect(error.replayCode == code, "seed \(found.seed) fails again")
+            }
         }
 
         demo.part("Fixed: the account checks and pays with one message")

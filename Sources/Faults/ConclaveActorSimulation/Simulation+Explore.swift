@@ -92,16 +92,17 @@ extension Simulation {
     /// try Simulation.explore(replaying: code, twoTellers)
     /// ```
     ///
-    /// The code holds for the same program and the same release of this library. After a change of either, it may
-    /// stand for another run, so check a correction with ``explore(seeds:for:startingAt:_:)``.
+    /// A replay never passes, because its recording has failed. If it takes other steps, or ends without a failure, it
+    /// reports that it did not repeat the recording. So check a fix with ``explore(seeds:for:startingAt:_:)``.
     ///
     /// - Parameters:
     ///   - code: the `replayCode` of an `ExplorationFailure`, which is in the last line of its report.
     ///   - body: the same as in the exploration.
-    /// - Throws: `ExplorationFailure` if the run fails, or if the code is invalid.
+    /// - Throws: `ExplorationFailure`, always. Its `cause` is that of the run, or `SimulationError.notRepeatable` if
+    ///   the run did not repeat the recording.
     public static func explore(replaying code: String, _ body: (Simulation) throws -> Void) throws(ExplorationFailure) {
         guard let replay = Replay(code) else { throw ExplorationFailure(invalidCode: code) }
-        try explore(body) { (exploration) throws(ExplorationFailure) in try exploration.run(replay) }
+        try explore(body) { (exploration) throws(ExplorationFailure) in throw exploration.run(replay) }
     }
 
     /// Repeats the search with one seed of an exploration, and shrinks its failure again.
@@ -111,17 +112,22 @@ extension Simulation {
     /// ```
     ///
     /// It runs `body` many times, first with seed 0. For a single run, call ``explore(replaying:_:)``.
+    /// A seed has no recording to compare with. If it passes, a line on standard error says that this proves no fix.
     ///
     /// - Parameters:
     ///   - seed: the seed of an `ExplorationFailure`.
     ///   - body: the same as in the exploration.
     /// - Throws: `ExplorationFailure`, with the same story as before.
     public static func explore(repeating seed: UInt64, _ body: (Simulation) throws -> Void) throws(ExplorationFailure) {
-        _ = try explore(body) { (exploration) throws(ExplorationFailure) -> Int in
+        try explore(body) { (exploration) throws(ExplorationFailure) -> Void in
             if seed != 0 { exploration.measure() }
-            if try exploration.search(seed: seed, earlierRuns: 0) { return 1 }
-            printNotice("seed \(seed) has no result, because a step waited for a lock or took too long")
-            return 0
+            guard try exploration.search(seed: seed, earlierRuns: 0) else {
+                return printNotice("seed \(seed) has no result, because a step waited for a lock or took too long")
+            }
+            printNotice(
+                "seed \(seed) has passed. Changed code, the order of a Set or a Dictionary, random numbers or a real "
+                    + "clock can lead it to another run, so check a fix with Simulation.explore(seeds:)"
+            )
         }
     }
 

@@ -16,7 +16,8 @@ public enum SimulationError: Error, Sendable, CustomStringConvertible {
     case livelock(steps: Int)
     /// Code ran on a thread outside the simulation, as with `Task { }` or a socket, so the run is not repeatable.
     case outsideInterference
-    /// Two runs with the same seed took different steps. Thrown by `Simulation.twice`.
+    /// Two runs with the same seed took different steps. Thrown by `Simulation.twice`, and the cause of a replay that
+    /// did not repeat its recording.
     case notRepeatable
     /// A checker's message.
     case violation(String)

@@ -98,6 +98,7 @@ private struct Waiter: AsyncBehavior {
             let lists = counts.map { (0..<$0).map { _ in words[random.below(range)] }.joined(separator: "-") }
             codes.append(lists.joined(separator: "."))
         }
+        codes = codes.map { $0 + ":1" } + ["1-1:", ":", "1-1:1:1", "1-1:zzzzzzz", "1-1:-1"]
         var refused = 0
         for code in codes {
             do { try Simulation.explore(replaying: code, Self.overdraw) } catch {
@@ -105,7 +106,7 @@ private struct Waiter: AsyncBehavior {
                 if error.description.contains("is not the code of a run") { refused += 1 }
             }
         }
-        #expect((7..<codes.count).contains(refused))
+        #expect((12..<codes.count).contains(refused))
     }
 
     @Test("ticks and what they cause do not push the cause out of a story", arguments: [10, 300])

@@ -15,6 +15,7 @@ struct Exploration {
         /// See `SimulatedWorld.skipEmptyBatches`.
         var skipsEmptyBatches: Bool
         var steps: Int
+        var fingerprint: UInt32
         var lastIdleStep: Int
         var sendPoints: Int
         var stuckStep: Int?
@@ -122,21 +123,12 @@ struct Exploration {
             replay(shrunk, Story(focusStep: shrunk.lastFaultStep ?? shrunk.steps))
         }
         func report(_ told: Outcome, of shrunk: Outcome, isSame: Bool) -> ExplorationFailure {
-            var replay = Replay(seed: seed, batch: told.batch, faults: told.faults)
-            replay.choices = told.choices
-            if told.choices.count > Replay.choiceLimit, let short = shrunk.strategyRun,
-                Self.failAlike(run(seed: seed, batch: short.batch, short.schedule), told)
-            {
-                replay = short
-            }
-            replay.firstStoryStep = told.story?.firstStep ?? 0
-            replay.livelockStep = told.story?.livelockStep
-            return ExplorationFailure(
+            ExplorationFailure(
                 seed: seed,
                 cause: told.failure ?? shrunk.failure ?? failure,
                 runs: earlierRuns + 1,
                 story: told.failure == nil ? nil : told.story,
-                replay: replay,
+                replay: recording(of: told, seed: seed, orElse: shrunk.strategyRun),
                 suspect: told.suspects.first?.name,
                 isRepeatable: told.failure != nil && isSame
             )
@@ -160,13 +152,35 @@ struct Exploration {
         throw report(told, of: shrunk, isSame: told.steps == shrunk.steps)
     }
 
-    /// Runs the body once.
-    func run(_ replay: Replay) throws(ExplorationFailure) {
-        let story = Story(firstStep: replay.firstStoryStep, livelockStep: replay.livelockStep)
-        let run = ExploredRun(replay.schedule, story: story, stepTimeoutMilliseconds: Self.replayTimeoutMilliseconds)
+    /// - Parameter short: replaces a run with too many choices, if it fails alike.
+    private func recording(of told: Outcome, seed: UInt64, orElse short: Replay?) -> Replay {
+        func completed(_ replay: Replay) -> Replay {
+            var replay = replay
+            replay.firstStoryStep = told.story?.firstStep ?? 0
+            replay.livelockStep = told.story?.livelockStep
+            return replay
+        }
+        if told.choices.count > Replay.choiceLimit, var short = short.map(completed) {
+            // With its story, because that ends a livelock early.
+            let outcome = run(seed: seed, batch: short.batch, short.schedule, short.story)
+            short.fingerprint = outcome.fingerprint
+            if Self.failAlike(outcome, told) { return short }
+        }
+        var replay = completed(Replay(seed: seed, batch: told.batch, faults: told.faults))
+        replay.choices = told.choices
+        replay.fingerprint = told.fingerprint
+        return replay
+    }
+
+    /// Runs the body once. Only a run that has failed gets a code, so a replay that passes has not repeated it.
+    func run(_ replay: Replay) -> ExplorationFailure {
+        let timeout = Self.replayTimeoutMilliseconds
+        let run = ExploredRun(replay.schedule, story: replay.story, stepTimeoutMilliseconds: timeout)
         let outcome = runOnce(seed: replay.seed, batch: replay.batch, run)
-        guard let failure = outcome.failure else { return }
-        throw ExplorationFailure(
+        guard let failure = outcome.failure, outcome.fingerprint == replay.fingerprint else {
+            return ExplorationFailure(unrepeated: replay, failure: outcome.failure, story: outcome.story)
+        }
+        return ExplorationFailure(
             seed: replay.seed,
             cause: failure,
             runs: 1,
@@ -427,6 +441,7 @@ struct Exploration {
                 hasCluster: run.schedule.participants.hasCluster,
                 skipsEmptyBatches: simulation.world.skipsEmptyBatches,
                 steps: state.stepCount,
+                fingerprint: run.fingerprint,
                 lastIdleStep: run.lastIdleStep,
                 sendPoints: run.schedule.pointCount,
                 stuckStep: run.stuckStep,

@@ -1,4 +1,5 @@
 internal import Conclave
+import ConclaveBytes
 
 /// What the world keeps for a run of `Simulation.explore`, under its lock. Times are in nanoseconds.
 ///
@@ -102,6 +103,7 @@ final class ExploredRun {
     /// The condition of `eventually` that fails as soon as the wait for it is slow. Only shrinking sets it.
     var hurriedCondition: String?
     var unmetCondition: UnmetCondition?
+    private var stepHash = FNV1a()
 
     init(_ schedule: ExploredSchedule, story: Story?, stepTimeoutMilliseconds: Int) {
         self.schedule = schedule
@@ -110,6 +112,18 @@ final class ExploredRun {
     }
 
     var hasInterruptedSteps: Bool { interruptedCount > 0 || !waiting.isEmpty }
+
+    /// A hash of which actor, task or timer ran at which time.
+    ///
+    /// It leaves out notes, so that a test may add some for a replay. It leaves out messages and errors, whose text may
+    /// have addresses that differ between processes.
+    var fingerprint: UInt32 { UInt32(truncatingIfNeeded: stepHash.value ^ stepHash.value >> 32) }
+
+    /// - Parameter participant: nil for a timer or an event.
+    func signStep(of participant: Int?, at time: UInt64) {
+        stepHash.add(word: participant.map { schedule.participants.all[$0].key } ?? 1)
+        stepHash.add(word: time)
+    }
 
     /// Returns the participant that has run.
     func endStep() -> Int? {

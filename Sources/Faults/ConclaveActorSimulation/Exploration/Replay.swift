@@ -1,7 +1,7 @@
 /// All that determines one run of an exploration, apart from its body. As text, it is the code in a failure's report.
 ///
 /// The text has up to four lists, separated by dots, of numbers in base 36, separated by hyphens: the seed with the
-/// batch and the steps of the story; the faults; the choices; the strategy.
+/// batch and the steps of the story; the faults; the choices; the strategy. A colon and the fingerprint follow.
 struct Replay: CustomStringConvertible {
     /// With more choices than this, the code of a strategy is used, which is short.
     static let choiceLimit = 30
@@ -16,6 +16,8 @@ struct Replay: CustomStringConvertible {
     /// See `ExploredSchedule.choices`. Empty if there is a strategy.
     var choices: [Int: Int] = [:]
     var strategy: Strategy.Source?
+    /// The `ExploredRun.fingerprint` of the recorded run, which has failed.
+    var fingerprint: UInt32 = 0
 
     init(seed: UInt64, batch: Int, faults: [Decision]) {
         self.seed = seed
@@ -25,8 +27,11 @@ struct Replay: CustomStringConvertible {
 
     /// Nil unless the text has the form of `description`.
     init?(_ code: String) {
+        let halves = code.split(separator: ":", omittingEmptySubsequences: false)
+        guard halves.count == 2, let fingerprint = UInt32(halves[1], radix: 36) else { return nil }
+        self.fingerprint = fingerprint
         var lists: [[UInt64]] = []
-        for part in code.split(separator: ".", omittingEmptySubsequences: false) {
+        for part in halves[0].split(separator: ".", omittingEmptySubsequences: false) {
             let words = part.split(separator: "-")
             let numbers = words.compactMap { UInt64($0, radix: 36) }
             guard numbers.count == words.count, lists.count < 4 else { return nil }
@@ -74,8 +79,11 @@ struct Replay: CustomStringConvertible {
             lists[3] = [strategy.seed, UInt64(strategy.steps), UInt64(strategy.sends), strategy.isSparse ? 1 : 0]
         }
         while lists.last?.isEmpty == true { lists.removeLast() }
-        return lists.map { $0.map { String($0, radix: 36) }.joined(separator: "-") }.joined(separator: ".")
+        let run = lists.map { $0.map { String($0, radix: 36) }.joined(separator: "-") }.joined(separator: ".")
+        return run + ":" + String(fingerprint, radix: 36)
     }
+
+    var story: Story { Story(firstStep: firstStoryStep, livelockStep: livelockStep) }
 
     var schedule: ExploredSchedule {
         strategy.map { ExploredSchedule($0.strategy, faults: faults) } ?? ExploredSchedule(choices, faults: faults)

@@ -28,6 +28,7 @@ extension WorldState {
         if case .call = next {
             run.running = nil
             run.isFiring = true
+            run.signStep(of: nil, at: clock)
         }
         return next
     }
@@ -105,6 +106,7 @@ extension WorldState {
 
     private mutating func begin(_ entry: Ready, in run: ExploredRun) -> Next {
         run.running = entry.participant
+        run.signStep(of: entry.participant, at: clock)
         let isUser = run.isUser(entry.participant)
         if isUser { run.lastUserStep = stepCount }
         if entry.isInterrupted {

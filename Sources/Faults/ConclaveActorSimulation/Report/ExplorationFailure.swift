@@ -13,6 +13,8 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
     /// The seed to pass to ``Simulation/explore(repeating:_:)``.
     public let seed: UInt64
     /// What the body threw, or the `SimulationError` that ended the run.
+    ///
+    /// It is ``SimulationError/notRepeatable`` if a replay did not repeat its recording.
     public let cause: any Error
     /// The code to pass to ``Simulation/explore(replaying:_:)``. Nil if no single run shows the failure.
     public let replayCode: String?
@@ -37,10 +39,9 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
         self.seed = seed
         self.cause = cause
         self.story = story
-        let lines = Self.text(of: cause).split(whereSeparator: \.isNewline).map(String.init)
+        let lines = Self.lines(of: cause)
         let text = lines.first ?? ""
-        // The mark keeps a line from passing for one of the story.
-        details = lines.dropFirst().prefix(Self.detailLimit).map { "  | " + $0.printable(limitBytes: 200) }
+        details = lines.dropFirst().prefix(Self.detailLimit).map(Self.detail)
         if lines.count > Self.detailLimit + 1 { details[Self.detailLimit - 1] = "  | ... `cause` has the rest" }
         let hint = suspect.map { " (\($0) may wait for real time, as in Task.sleep)" } ?? ""
         headline = "Run \(runs) failed: " + text.printable(limitBytes: 1_000) + hint.printable(limitBytes: 300)
@@ -51,6 +52,29 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
             ? "To repeat it, call Simulation.explore(\(call)) with the same body."
             : "Seed \(seed) does not repeat this run. Look for real clocks, random numbers, the order of a Set or a "
                 + "Dictionary, and state that outlives a run."
+    }
+
+    /// Creates the failure for a replay that has passed, or that has ended with `failure` after other steps.
+    init(unrepeated replay: Replay, failure: (any Error)?, story: Story?) {
+        seed = replay.seed
+        cause = SimulationError.notRepeatable
+        self.story = failure == nil ? nil : story
+        replayCode = nil
+        details = failure.map { Self.lines(of: $0).prefix(Self.detailLimit).map(Self.detail) } ?? []
+        headline =
+            "The replay did not repeat its recording: "
+            + (failure == nil ? "the recorded run failed, and this one did not." : "it took other steps, and failed.")
+        advice =
+            "The program or the library has changed, or the run depends on the order of a Set or a Dictionary, on the "
+            + "system's random numbers or on a real clock. To check a fix or to get a new code, run the search again "
+            + "with Simulation.explore(seeds:)."
+    }
+
+    /// The mark keeps a line from passing for one of the story.
+    private static func detail(_ line: String) -> String { "  | " + line.printable(limitBytes: 200) }
+
+    private static func lines(of cause: any Error) -> [String] {
+        text(of: cause).split(whereSeparator: \.isNewline).map(String.init)
     }
 
     private static func text(of cause: any Error) -> String {
@@ -80,7 +104,9 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
         story = nil
         replayCode = nil
         headline = "The replay failed: " + violation
-        advice = "Copy the code from the last line of a failure's report."
+        advice =
+            "Copy the whole code from the last line of a failure's report. If another release has printed it, run the "
+            + "search again with Simulation.explore(seeds:)."
     }
 
     /// The report, in at most 30 lines: the cause, the messages, turns, attempts and faults, and how to repeat the run.

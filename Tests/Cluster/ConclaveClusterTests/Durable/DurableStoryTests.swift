@@ -88,9 +88,10 @@ private struct Oracle: Behavior {
         let failure = try failure(keys: ["17"])
         let path = "Sources/Manual/Testing/TestingClusters.md"
         let manual = try String(contentsOf: repositoryRoot.appending(path: path), encoding: .utf8)
-        // The times of commits and the first leader depend on the simulated network.
+        // The times of commits, the first leader and the fingerprint depend on the simulated network.
         func withoutTimes(_ text: String) -> String {
             text.replacing(#/\n  [0-9. s]{9} /#, with: "\n").replacing(#/server-\d becomes/#, with: "")
+                .replacing(#/:[0-9a-z]+"\)/#, with: "")
         }
         let isPrinted = withoutTimes(manual).contains("```\n" + withoutTimes(failure.description) + "\n```")
         #expect(isPrinted, "\(failure)")
