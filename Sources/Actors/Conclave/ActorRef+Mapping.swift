@@ -15,13 +15,18 @@ extension ActorRef {
     /// it again in each `started`: in a topic or a group, it replaces the mappings of the same actor that the caller
     /// made before its restart. Leaving or unsubscribing with it removes those too. For that, call `mapping` in a hook
     /// or a handler, not in a separate task. A name passes from one mapping of an actor to the next.
+    ///
+    /// The mappings that a keyed actor makes of itself or of its `KeyedActors` also replace those of its key's earlier
+    /// actors.
     public func mapping<Other>(
         _ type: Other.Type = Other.self,
         _ transform: @escaping @Sendable (Other) -> sending Message
     ) -> ActorRef<Other> {
         let original = cell.resolved
-        let mapping = Mapping(to: original) { message, wait in
-            makeNode(transform(message.assumingMemoryBound(to: Other.self).pointee), awaitedBy: wait)
+        let mapping = Mapping(to: original) { message, wait, end in
+            let message = message.assumingMemoryBound(to: Other.self).pointee
+            guard let end else { return makeNode(transform(message), awaitedBy: wait) }
+            return withUnsafePointer(to: transform(message)) { cell.convert($0, wait, end) }
         }
         let parent = original.parent ?? original
         return ActorRef<Other>(parent.makeStandIn(for: Other.self, original.label, mapping: mapping))
@@ -41,16 +46,21 @@ extension ActorRef {
 /// Makes the nodes of a mapped reference. They hold messages of the original actor, and go to its cell.
 final class Mapping: @unchecked Sendable {
     // SAFETY: `convert` changes only in `deinit`. Its first argument points to a message of the mapped reference.
-    typealias Convert = @Sendable (UnsafeRawPointer, HandlerWait?) -> NodePointer
+    typealias Convert = @Sendable (UnsafeRawPointer, HandlerWait?, _ end: End?) -> NodePointer
+    /// Makes the node from the original actor's message, in place of that actor.
+    typealias End = (UnsafeRawPointer, HandlerWait?) -> NodePointer
 
     /// Never a mapped cell itself.
     let original: ActorCell
     /// The actor whose code called `mapping`, and the number of its incarnation. Nil outside of actors.
     let maker: (cell: ActorCell, incarnation: UInt32)?
+    /// Set if the reference stands for a key of `original`, which has joined as `member`: see `Membership`.
+    let keyed: (key: KeyID, member: ActorCell)?
     fileprivate private(set) var convert: Convert?
 
-    fileprivate init(to original: ActorCell, _ convert: @escaping Convert) {
+    init(to original: ActorCell, keyed: (key: KeyID, member: ActorCell)? = nil, _ convert: @escaping Convert) {
         self.original = original
+        self.keyed = keyed
         maker = ThreadState.current.callingIncarnation?.call { ($0, $0.life.incarnation) }
         self.convert = convert
     }
@@ -69,6 +79,11 @@ extension ActorCell {
     @usableFromInline
     func makeMappedNode(_ message: UnsafeRawPointer, _ wait: HandlerWait?) -> NodePointer {
         guard let convert = mapping?.convert else { preconditionFailure("\(path) maps no messages") }
-        return convert(message, wait)
+        return convert(message, wait, nil)
+    }
+
+    /// Applies this reference's mappings, if any, and passes the result to `end`.
+    func convert(_ message: UnsafeRawPointer, _ wait: HandlerWait?, _ end: @escaping Mapping.End) -> NodePointer {
+        mapping?.convert?(message, wait, end) ?? end(message, wait)
     }
 }

@@ -8,11 +8,13 @@
 ///     rates.kill()
 /// }
 /// ```
+///
+/// Printed, an error names the actor that was asked and the type of its messages.
 public enum AskError: Error, Sendable {
     /// No reply came in time, though the actor may still handle the request.
-    case timeout
+    case timeout(ask: FailedAsk?)
     /// The actor had stopped before it received the request.
-    case noProcess
+    case noProcess(ask: FailedAsk?)
     /// The actor ended without a reply, or had already failed or been killed.
     case stopped(ExitReason)
     /// The incarnation ended before it replied, and the next one does not receive the request.
@@ -20,11 +22,31 @@ public enum AskError: Error, Sendable {
     /// There is no next one if the restart intensity is used up.
     case restarted(after: ExitReason)
     /// The actor dropped the reply token.
-    case unanswered
+    case unanswered(ask: FailedAsk?)
     /// An actor asked itself, which would deadlock.
     case selfCall
-    /// The actor's bounded mailbox or its stash was full.
-    case mailboxFull
+    /// The actor's bounded mailbox was full.
+    case mailboxFull(ask: FailedAsk?)
+
+    /// A timeout that names no ask, for your own code to throw.
+    public static var timeout: AskError { .timeout(ask: nil) }
+    /// The error `noProcess` without an ask.
+    public static var noProcess: AskError { .noProcess(ask: nil) }
+    /// The error `unanswered` without an ask.
+    public static var unanswered: AskError { .unanswered(ask: nil) }
+    /// The error `mailboxFull` without an ask.
+    public static var mailboxFull: AskError { .mailboxFull(ask: nil) }
+
+    /// This error with the ask that has failed, unless it names one already.
+    func naming(_ ask: @autoclosure () -> FailedAsk) -> AskError {
+        switch self {
+        case .timeout(nil): .timeout(ask: ask())
+        case .noProcess(nil): .noProcess(ask: ask())
+        case .unanswered(nil): .unanswered(ask: ask())
+        case .mailboxFull(nil): .mailboxFull(ask: ask())
+        default: self
+        }
+    }
 
     /// The error of an ask to an actor that has ended.
     package static func afterEnd(_ reason: ExitReason) -> AskError {
@@ -48,14 +70,46 @@ public enum AskError: Error, Sendable {
 extension AskError: CustomStringConvertible {
     /// A human-readable description.
     public var description: String {
-        switch self {
-        case .timeout: "the actor did not reply in time"
-        case .noProcess: "the actor has ended"
+        func text(_ cause: String, _ ask: FailedAsk?) -> String { ask.map { "\(cause) (\($0))" } ?? cause }
+        return switch self {
+        case .timeout(let ask): text("the actor did not reply in time", ask)
+        case .noProcess(let ask): text("the actor has ended", ask)
         case .stopped(let reason): "the actor ended without a reply: \(reason)"
         case .restarted(let reason): "the actor was restarted before it replied: \(reason)"
-        case .unanswered: "the actor dropped the request without a reply"
+        case .unanswered(let ask): text("the actor dropped the request without a reply", ask)
         case .selfCall: "an actor cannot ask itself"
-        case .mailboxFull: "the actor's mailbox or stash is full"
+        case .mailboxFull(let ask): text("the actor's mailbox is full", ask)
         }
     }
+}
+
+/// The ask that an `AskError` is about. It has nothing of the message's contents.
+public final class FailedAsk: Sendable, CustomStringConvertible {
+    // A class, because the runtime copies an `AskError` at each end of an actor.
+
+    /// The path of the actor that was asked. For an ask by key, it is the actor that has the keys.
+    public let actor: String
+    /// The type of that actor's messages.
+    public let messageType: Any.Type
+    /// The timeout that has passed, or nil if the ask has failed in another way.
+    public let timeout: Duration?
+
+    init(_ asked: ActorCell, timeout: Duration?) {
+        actor = asked.path
+        messageType = asked.header.pointee.runtime.messageType
+        self.timeout = timeout
+    }
+
+    /// A human-readable description.
+    public var description: String {
+        "asked \(actor.forLog) with a message of type \(readableName(of: messageType))"
+            + (timeout.map { " and a timeout of \($0)" } ?? "")
+    }
+}
+
+/// The name of a type with those that it is nested in, because most types of messages are called `Message`.
+func readableName(of type: Any.Type) -> String {
+    // A private type has its address in its name, which differs between processes.
+    let parts = String(reflecting: type).split(separator: ".").filter { !$0.hasPrefix("(unknown context at ") }
+    return parts.joined(separator: ".")
 }

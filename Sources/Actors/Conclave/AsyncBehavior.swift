@@ -19,7 +19,7 @@
 /// children are handled meanwhile. Handlers and their child tasks run on the system's workers, one at a time.
 /// <doc:Blocking> says how a handler runs work in parallel.
 ///
-/// - A stop cancels the handler's task and waits until it returns or the actor is killed. See also `OnStop`.
+/// - A stop waits for the handler, and cancels its task after the `shutdown` time. See also `OnStop`.
 /// - A kill cancels the task and does not wait. A handler that ignores the cancellation continues without effect: what
 ///   it sends becomes dead letters, and its context starts nothing.
 /// - A handler that throws after it was cancelled does not turn a stop into a failure, whatever its error.

@@ -46,13 +46,14 @@ public protocol ActorBehavior: BehaviorRuntime, SendableMetatype {
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>)
 }
 
+// The default hooks are generic: see `HookForms`.
 extension ActorBehavior {
     /// Does nothing.
-    @inlinable public mutating func started(_ context: borrowing Context<Message>) throws {
+    @inlinable public mutating func started<Received>(_ context: borrowing Context<Received>) throws {
         if context.header.pointee.runtime == Self.self { context.incarnation.pointee.defaultHook = .started }
     }
     /// Does nothing.
-    @inlinable public mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+    @inlinable public mutating func stopping<Received>(_ reason: ExitReason, _ context: borrowing Context<Received>) {
         runDefaultStopping(reason, context.incarnation)
     }
 }
@@ -79,9 +80,8 @@ extension ActorBehavior {
 /// Each handler runs to completion before the next message is received. A thrown error fails the actor. Its supervisor
 /// decides whether a new behaviour takes over the reference and the mailbox.
 ///
-/// Its hooks cannot await. Swift treats a hook that is declared `async` as an unrelated method, which is never called.
-/// It warns only if the hook is in the extension that declares the conformance. Use `AsyncBehavior` for such hooks.
-public protocol Behavior: ActorBehavior {
+/// Its hooks cannot await: `spawn` throws if one is declared `async`. Use `AsyncBehavior` for such hooks.
+public protocol Behavior: ActorBehavior, HookForms {
     /// The messages that this actor takes.
     associatedtype Message
 
@@ -114,5 +114,5 @@ public protocol Behavior: ActorBehavior {
 
 extension Behavior {
     /// Does nothing.
-    @inlinable public mutating func batchEnded(_ context: borrowing Context<Message>) throws {}
+    @inlinable public mutating func batchEnded<Received>(_ context: borrowing Context<Received>) throws {}
 }

@@ -23,7 +23,7 @@ extension AskError: EffectEvidence {
     package var provesNoEffect: Bool {
         switch self {
         case .selfCall: true
-        // A handler may have changed its state before it stashed or forwarded the request.
+        // A handler may have changed its state before it forwarded the request.
         case .noProcess, .mailboxFull: false
         case .timeout, .stopped, .restarted, .unanswered: false
         }

@@ -1,3 +1,5 @@
+internal import Synchronization
+
 /// A line for the log of the host program: see `ActorSystem.onLog`.
 ///
 /// ```swift
@@ -13,7 +15,7 @@ public struct LogLine: Hashable, Sendable {
         case debug
         /// Restarts, elections and changes of membership.
         case info
-        /// The system continues, but an operator should check it.
+        /// The system continues, but an operator should check it. Lost messages have this level.
         case warning
         /// An actor or a node has failed.
         case error
@@ -55,7 +57,7 @@ public struct LogLine: Hashable, Sendable {
 extension ActorSystem {
     /// Calls `handler` with a line for each future event from this system's actors and its Raft node.
     ///
-    /// It replaces the default log, which prints the errors of nodes, durable actors and jobs: see `FailureOutput`.
+    /// It replaces the default log, which prints all warnings and errors: see `FailureOutput`.
     ///
     /// One warning counts the messages that a stop or the shutdown has dropped. During the shutdown, ten lines about
     /// actors above the level `debug` are passed on, and one more line counts the others.
@@ -64,26 +66,28 @@ extension ActorSystem {
     ///   - level: less important lines are skipped.
     ///   - handler: runs on the thread where the event happens, possibly on several at once. It must not block.
     public func onLog(from level: LogLine.Level = .info, _ handler: @escaping @Sendable (LogLine) -> Void) {
-        defaultLog.turnOff()
+        logLines.isReplaced.store(true, ordering: .relaxed)
         if let warning = trapIsolationWarning, warning.level >= level { handler(warning.from(system: name)) }
         let quota = ShutdownQuota()
         let blocked = BlockedQuota(clock)
-        onEvent { [endReport, name] event in
-            if case .workerBlocked(let worker) = event, !blocked.admit(worker) { return }
-            if event.level >= level, event.level == .debug || !endReport.isShuttingDown || quota.admit() {
-                let (kind, fields) = event.facts
-                handler(LogLine(event.level, "\(event)", event: kind, fields).from(system: name))
-            }
-            if case .actorStopped(path: "/", _) = event, let text = quota.summary {
-                handler(LogLine(max(level, .warning), text, event: "linesOmitted").from(system: name))
+        logLines.entries.observe { [endReport, name] entry in
+            switch entry {
+            case .line(let line): if line.level >= level { handler(line.from(system: name)) }
+            case .event(let event, let peer):
+                if case .workerBlocked(let worker) = event, !blocked.admit(worker) { return }
+                if event.level >= level, event.level == .debug || !endReport.isShuttingDown || quota.admit() {
+                    handler(event.line(peer: peer).from(system: name))
+                }
+                if case .actorStopped(path: "/", _) = event, let text = quota.summary {
+                    handler(LogLine(max(level, .warning), text, event: "linesOmitted").from(system: name))
+                }
             }
         }
-        logLines.observe { [name] in if $0.level >= level { handler($0.from(system: name)) } }
     }
 }
 
 /// Names each actor that blocks a worker at most once a minute, and no more actors than can block at the same time.
-private final class BlockedQuota: Sendable {
+final class BlockedQuota: Sendable {
     private let clock: ActorClock
     private let quota = Guarded(WarningQuota<String?>(limit: ThreadShares.limit, interval: 60_000_000_000))
 
@@ -114,7 +118,19 @@ extension Unicode.Scalar {
 }
 
 extension SystemEvent {
-    fileprivate var facts: (event: String, fields: [String: String]) {
+    /// - Parameter peer: the other side's address, if the event is about the actor of a connection.
+    func text(peer: String?) -> String {
+        guard let peer, case .actorFailed(let path, let error) = self else { return description }
+        return "\(path), connected to \(peer), failed: \(error)"
+    }
+
+    func line(peer: String? = nil) -> LogLine {
+        var (event, fields) = facts
+        fields["address"] = peer
+        return LogLine(level, text(peer: peer), event: event, fields)
+    }
+
+    private var facts: (event: String, fields: [String: String]) {
         switch self {
         case .deadLetter(let letter):
             let fields = [

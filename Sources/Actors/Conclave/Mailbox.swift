@@ -12,13 +12,11 @@ public enum Mailbox: Hashable, Sendable {
 
     /// What happens to a message sent to a full mailbox, besides being counted and reported in an event.
     public enum Overflow: Hashable, Sendable {
-        /// `ActorRef.offer` returns the new message to its sender, and `send` makes it a dead letter.
+        /// `ActorRef.offer` returns the new message to its sender, and `send` makes it a dead letter, with a warning.
         case rejectNewest
         /// The oldest message becomes a dead letter to make space.
         case dropOldest
-        /// The same as `rejectNewest`: `offer` returns the new message, and `send` makes it a dead letter.
-        ///
-        /// Only the reason in the dead letter differs, because it names the rule.
+        /// Like `rejectNewest`, but the loss is intended, so the log does not warn of it.
         case dropNewest
         /// The sender waits for capacity: `ActorRef.sendWhenRoom` suspends it, and an ask waits within its timeout.
         ///

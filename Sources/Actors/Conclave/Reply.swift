@@ -66,7 +66,7 @@ public struct Reply<Value>: Sendable {
         SimulatedEffect.record(.shares)
         defer { SimulatedEffect.record(.shares) }
         let isDiscarded = ThreadState.sender == nil && ThreadState.current.isDiscarding
-        if isDiscarded || !token.promise.end(throwing: error) { token.promise.recordLateReply() }
+        if isDiscarded || !token.promise.end(throwing: token.promise.named(error)) { token.promise.recordLateReply() }
     }
 
     /// Replies with the value, or fails the ask.
@@ -104,6 +104,7 @@ final class ReplyToken: Sendable {
         guard promise.isPending else { return }
         let thread = ThreadState.current
         if let failure = thread.pointee.cleanUp.askFailure {
+            thread.pointee.cleanUp.failedAskCount &+= 1
             thread.fail(promise, failure)
         } else if let sender = thread.scheduledIncarnation {
             if sender.call({ $0.recordDropped(promise) }) == nil { thread.fail(promise, .stopped(.killed)) }

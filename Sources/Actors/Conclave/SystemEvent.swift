@@ -15,7 +15,7 @@ public struct DeadLetter: Sendable {
         ///
         /// A message that could not travel between servers has the reason `failed`, although its recipient lives.
         case ended(ExitReason)
-        /// The recipient's mailbox was full and applied this overflow rule. A full stash applies `rejectNewest`.
+        /// The recipient's mailbox was full and applied this overflow rule.
         case mailboxFull(Mailbox.Overflow)
         /// It was queued when the recipient restarted with `discardMailbox`.
         case recipientRestarted
@@ -82,7 +82,8 @@ extension SystemEvent: CustomStringConvertible {
         case .mailboxOverflowed(let path, let overflow, let overflows):
             "the mailbox of \(path) was full for the \(ordinal(overflows)) time: \(overflow)"
         case .workerBlocked(let worker):
-            "\(worker.actor?.forLog ?? "a task") has kept its thread from other actors for too long"
+            "\(worker.actor?.forLog ?? "a task") has kept its thread from other actors for too long. "
+                + "Put code that blocks or computes for long into context.blocking"
         case .restartsNearlyUsedUp(let path, let child, let left):
             "\(child) fails often: after \(left == 0 ? "one more failure" : "\(left + 1) more failures") "
                 + "\(path == "/" ? "the system" : path) gives up"

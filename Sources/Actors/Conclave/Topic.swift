@@ -8,20 +8,57 @@ internal import Synchronization
 /// bonuses.publish(3)
 /// ```
 ///
-/// Each subscriber gets the events of one publisher in the order published. Publishing never waits. An event goes to an
-/// actor's mailbox, subject to its capacity, or into the limited buffer of a sequence.
+/// Each subscriber gets the events of one publisher in the order published. `publish` never waits. An event goes to an
+/// actor's mailbox, subject to its capacity, or into the buffer of a sequence.
 public final class Topic<Event: Sendable>: @unchecked Sendable {
     // SAFETY: the variables are only accessed under `lock`.
 
     private enum Subscriber {
-        case actor(watch: Watch, deliver: @Sendable (Event) -> Void)
+        case actor(ActorSubscriber)
         case sequence(AsyncStream<Event>.Continuation, dropped: DroppedCount)
         case handler(@Sendable (Event) -> Void)
+
+        var actor: ActorSubscriber? { if case .actor(let actor) = self { actor } else { nil } }
+
+        func deliver(_ event: Event) {
+            switch self {
+            case .actor(let actor): actor.send(event)
+            case .handler(let handler): handler(event)
+            case .sequence(let continuation, let dropped):
+                if case .dropped = continuation.yield(event) { dropped.up() }
+            }
+        }
+    }
+
+    private final class ActorSubscriber {
+        let watch: Watch
+        /// The reference that has subscribed, or the actor of the key that it stands for. Nil if the key is unknown.
+        let cell: ActorCell?
+        let id: ObjectIdentifier
+        let send: @Sendable (Event) -> Void
+        /// Like `send`, but leaves the sending to the caller. The second argument asks for the delivery's key.
+        let prepare: @Sendable (Event, Bool) -> Delivery?
+
+        init<Message>(
+            _ membership: Membership<Message>,
+            as cell: ActorCell?,
+            id: ObjectIdentifier,
+            watch: Watch,
+            _ message: @escaping @Sendable (Event) -> sending Message?
+        ) {
+            self.watch = watch
+            self.cell = cell
+            self.id = id
+            send = { [route = membership.route] in if let message = message($0) { route.send(message) } }
+            prepare = { event, needsKey in message(event).map { Delivery($0, to: membership, needsKey: needsKey) } }
+        }
     }
 
     private let lock = SpinLock()
     private var entries = OrderedEntries<Subscriber>()
     private var mapped = MappedMembers()
+    /// How many subscriptions belong to no known key. Such a one may lead to the same key as another.
+    private var unownedCount = 0
     private var isFinished = false
     /// Lets publishers skip making an event when there are no subscribers.
     private let subscribers = Atomic<Int>(0)
@@ -31,7 +68,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
 
     deinit {
         // Actors may outlive the topic.
-        for case .actor(let watch, _) in entries.all { watch.cancel() }
+        for subscriber in entries.all { subscriber.actor?.watch.cancel() }
         // Avoids recursive release, because a subscriber's closure may own another topic.
         ThreadState.current.release(entries) { entries = OrderedEntries() }
     }
@@ -39,13 +76,52 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     /// Delivers `event` to all current subscribers.
     public func publish(_ event: Event) {
         guard hasSubscribers, !ThreadState.current.isDiscarding else { return }
-        for subscriber in lock.withLock({ entries }).all {
-            switch subscriber {
-            case .actor(_, let deliver), .handler(let deliver): deliver(event)
-            case .sequence(let continuation, let dropped):
-                if case .dropped = continuation.yield(event) { dropped.up() }
+        let (current, mayOverlap) = snapshot
+        guard mayOverlap else { return deliver(event, to: current) }
+        for delivery in prepare(event, for: current, mayOverlap: true) { delivery.send() }
+    }
+
+    /// Like `publish`, but waits for room in the mailbox of each subscribed actor, so the slowest one sets the pace.
+    ///
+    /// ```swift
+    /// for amount in amounts { try await bonuses.publishWhenRoom(amount) }
+    /// ```
+    ///
+    /// It follows the rules of `Group.broadcastWhenRoom`. It does not wait for a task that iterates over `events`.
+    nonisolated(nonsending) public func publishWhenRoom(_ event: Event) async throws {
+        let (current, mayOverlap) = snapshot
+        try await Delivery.sendWhenRoom(prepare(event, for: current, mayOverlap: mayOverlap))
+    }
+
+    private func deliver(_ event: Event, to subscribers: OrderedEntries<Subscriber>) {
+        for subscriber in subscribers.all { subscriber.deliver(event) }
+    }
+
+    private var snapshot: (entries: OrderedEntries<Subscriber>, mayOverlap: Bool) {
+        lock.withLock { (entries, unownedCount > 0 && entries.count > 1) }
+    }
+
+    /// Returns the messages for actors, and delivers the event to the other subscribers.
+    ///
+    /// Never inlined: a task may resume on another thread, and the compiler must not reuse the old thread's state.
+    @inline(never)
+    private func prepare(_ event: Event, for subscribers: OrderedEntries<Subscriber>, mayOverlap: Bool) -> [Delivery] {
+        var deliveries: [Delivery] = []
+        var places: [KeyID: Int] = [:]
+        for subscriber in subscribers.all {
+            guard let actor = subscriber.actor else {
+                if !ThreadState.current.isDiscarding { subscriber.deliver(event) }
+                continue
+            }
+            guard let delivery = actor.prepare(event, mayOverlap) else { continue }
+            if let place = delivery.key.flatMap({ places[$0] }) {
+                deliveries[place] = delivery
+            } else {
+                if let key = delivery.key { places[key] = deliveries.count }
+                deliveries.append(delivery)
             }
         }
+        return deliveries
     }
 
     /// The number of subscribed actors, sequences and handlers.
@@ -61,6 +137,9 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     /// A second subscription replaces the first, so an actor may subscribe in `started`. Ignores ended actors. A
     /// reference from `ActorRef.mapping` may also replace earlier ones: see there.
     ///
+    /// The subscription of a keyed actor belongs to its key, and outlasts idle stops. To subscribe a key from outside,
+    /// pass its `KeyedActors`, and return `.to(key, message)`. <doc:PatternRules> has the rules for both.
+    ///
     /// - Parameters:
     ///   - actor: receives the messages.
     ///   - message: makes the message, on the publisher's thread; nil skips the event.
@@ -69,23 +148,43 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         _ message: @escaping @Sendable (Event) -> sending Message?
     ) {
         if actor.cell.isKnownToHaveEnded || ThreadState.current.isDiscarding { return }
-        let watch = CallbackWatch(target: actor.cell, comesFirst: true) { [weak self, unowned cell = actor.cell] _ in
-            self?.set(nil, ObjectIdentifier(cell)) { mapped in
-                mapped.remove(cell)
+        let membership = Membership(actor)
+        let hasKeys = actor.cell.mapping == nil && Message.self is any ForwardedMessage.Type
+        let cell = hasKeys ? actor.cell.callingKey : actor.cell
+        let identity: AnyObject = cell ?? DroppedCount()
+        let id = ObjectIdentifier(identity)
+        // The watch retains the identity, so that a late call cannot remove another subscriber.
+        let watch = membership.makeWatch { [weak self, identity = Transferred(identity)] in
+            self?.set(nil, ObjectIdentifier(identity.value)) { mapped in
+                if let cell { mapped.remove(cell) }
                 return []
             }
         }
-        let subscriber = Subscriber.actor(watch: watch) { if let message = message($0) { actor.send(message) } }
-        set(subscriber, ObjectIdentifier(actor.cell)) { $0.add(actor.cell) }
+        let subscriber = ActorSubscriber(membership, as: cell, id: id, watch: watch, message)
+        set(.actor(subscriber), id) { mapped in cell.map { mapped.add($0) } ?? [] }
         watch.begin()
     }
 
     /// Ends a subscription, though the actor may still receive events that were already published.
+    ///
+    /// If a keyed actor passes its own `KeyedActors`, only its key's subscription ends. Otherwise those of all keys do.
     public func unsubscribe<Message>(_ actor: ActorRef<Message>) {
         if ThreadState.current.isDiscarding { return }
-        set(nil, ObjectIdentifier(actor.cell)) { mapped in
-            mapped.remove(actor.cell)
-            return mapped.removeOlder(than: actor.cell)
+        let key = actor.cell.callingKey
+        if key == nil, Message.self is any ForwardedMessage.Type {
+            for case .actor(let subscriber) in snapshot.entries.all where subscriber.watch.target === actor.cell {
+                remove(subscriber.id, subscriber.cell)
+            }
+        }
+        let cell = key ?? actor.cell
+        remove(ObjectIdentifier(cell), cell)
+    }
+
+    private func remove(_ id: ObjectIdentifier, _ cell: ActorCell?) {
+        set(nil, id) { mapped in
+            guard let cell else { return [] }
+            mapped.remove(cell)
+            return mapped.removeOlder(than: cell)
         }
     }
 
@@ -99,8 +198,9 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     ///
     /// The sequence ends when the task is cancelled, or once `finish` has been called.
     ///
-    /// - Parameter limit: the maximum number of waiting events. Beyond it the oldest are dropped and counted.
-    public func events(limit: Int = 1024) -> TopicEvents<Event> {
+    /// - Parameter limit: the maximum number of waiting events. Beyond it the oldest are dropped and counted. By default
+    ///   there is none, so a task that cannot keep up uses ever more memory.
+    public func events(limit: Int = .max) -> TopicEvents<Event> {
         precondition(limit > 0, "the limit of a sequence of events must be at least 1")
         let (stream, continuation) = AsyncStream.makeStream(of: Event.self, bufferingPolicy: .bufferingNewest(limit))
         let dropped = DroppedCount()
@@ -145,9 +245,11 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         } else {
             removed.append(entries.remove(id))
         }
+        if let actor = subscriber?.actor, actor.cell == nil { unownedCount += 1 }
+        for case .actor(let actor) in removed where actor.cell == nil { unownedCount -= 1 }
         subscribers.store(entries.count, ordering: .releasing)
         lock.unlock()
-        for case .actor(let watch, _) in removed { watch.cancel() }
+        for subscriber in removed { subscriber?.actor?.watch.cancel() }
     }
 }
 

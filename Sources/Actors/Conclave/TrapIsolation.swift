@@ -63,7 +63,7 @@ extension ActorSystem {
             workers: (scheduler as? DispatchScheduler)?.workerCount ?? 1,
             trapIsolation: isolation,
             instrument: instrument?.pointee,
-            failureOutput: failureOutput
+            failureOutput: logLines.output
         )
     }
 }

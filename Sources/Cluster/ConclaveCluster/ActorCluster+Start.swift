@@ -65,7 +65,7 @@ extension ActorCluster {
         guard options.runsAlone, opened.node.server.beganEmpty else { return }
         // The disk may be lost or not mounted.
         let text = "\(options.storage.location) had no data, so a new cluster begins there"
-        local.log(.warning, text + ". If this is not the first start, stop and check the directory", printed: true)
+        local.log(.warning, text + ". If this is not the first start, stop and check the directory")
     }
 }
 

@@ -99,7 +99,7 @@ extension ActorCluster {
                     guard !Task.isCancelled, let reason = (error as? ClusterError)?.reason, reason != .stopped else {
                         return
                     }
-                    local.log(.warning, "\(kind) was not compared with its stored data: \(error)", printed: true)
+                    local.log(.warning, "\(kind) was not compared with its stored data: \(error)")
                 }
             }
         }

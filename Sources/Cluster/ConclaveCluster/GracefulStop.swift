@@ -205,7 +205,7 @@ final class GracefulStop: Sendable {
         guard !isFlushed || left.process != peer.process && !parts.localStatus.isClosing(server) else { return }
         let bytes = isFlushed ? peer.queuedBytes + peer.unconfirmedBytes : left.queuedBytes + left.unconfirmedBytes
         let text = "the stop no longer waits for \(bytes) bytes of messages to \(server). They may be lost"
-        local.log(.warning, text, ["bytes": "\(bytes)"], printed: true)
+        local.log(.warning, text, ["bytes": "\(bytes)"])
     }
 
     private func waitForArrival(of goal: Int, at server: NodeID) async {

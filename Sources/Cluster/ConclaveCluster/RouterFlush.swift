@@ -67,7 +67,7 @@ final class RouterFlush: Sendable {
             // A shutdown counts all dead letters itself.
             guard case let count = route.discardedCount, count > 0, local.system.shutdownPlan == nil else { continue }
             let text = "\(count) messages for the singleton \(name) were dropped, because no other server can run it"
-            local.system.publishAndPrint(LogLine(.warning, text, event: "messagesDropped", ["count": "\(count)"]))
+            local.system.logLines.publish(LogLine(.warning, text, event: "messagesDropped", ["count": "\(count)"]))
         }
     }
 

@@ -22,6 +22,7 @@ import Testing
             SendError.self, Shutdown.self, SpawnError.self, SpawnOptions.self, StashFull.self, SupervisionError.self,
             SupervisionStrategy.self, Supervisor.self, SystemEvent.self, SystemSnapshot.self, Topic<Int>.self,
             LogLine.self, OnFailure.self, StartTimeout.self, TrapIsolation.self, WorkerPool<Int, Int>.self,
+            FailedAsk.self, NoHook.self,
         ]
         #expect(Set(types.map { "\($0)" }).count == types.count)
     }

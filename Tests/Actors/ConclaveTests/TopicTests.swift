@@ -3,6 +3,23 @@ import ConclaveTestSupport
 import Testing
 
 @Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct TopicTests {
+    @Test("a sequence keeps a burst of any size by default", .proves("name-6", "agent-10"))
+    func burst() async throws {
+        let system = ActorSystem("burst")
+        let topic = Topic<Int>()
+        let agent = Agent(0, in: system)
+        let events = topic.events()
+        let changes = agent.changes()
+        for number in 0..<5000 {
+            topic.publish(number)
+            agent.send { $0 += 1 }
+        }
+        topic.finish()
+        await system.shutdown()
+        #expect(await events.reduce(0) { count, _ in count + 1 } == 5000)
+        #expect(await changes.reduce(0) { count, _ in count + 1 } == 5000)
+    }
+
     @Test("each subscriber gets every event it wants, in the order published", .proves("name-5"))
     func order() async throws {
         let system = ActorSystem("topics")

@@ -57,9 +57,9 @@ private func startShop(in system: ActorSystem) async throws -> ActorCluster {
 /// Also crashes the Raft node. Returns when the output is printed.
 private func provokeFailures(in system: ActorSystem) async throws {
     let cluster = try await startShop(in: system)
-    let lines = system.logLines.events()
+    let lines = system.logLines.entries.events()
     cluster.replica.raft.node.kill()
-    _ = await lines.first { $0.text.contains("must be restarted") }
+    _ = await lines.first { if case .line(let line) = $0 { line.text.contains("must be restarted") } else { false } }
     while !FailureLog.shared.finish() {}
 }
 

@@ -188,3 +188,5 @@ private final class ConnectionFactory<Accepted: Behavior>: Sendable {
 }
 
 extension ResourceOwner: ReadAheadOwner {}
+
+extension Listener: ClientHost {}

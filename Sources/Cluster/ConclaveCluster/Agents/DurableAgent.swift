@@ -85,7 +85,8 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
         guard agents.offer(.to(key, DurableAgentCall(function))) != nil else { return }
         guard ActorHandle(agents).isEnding else { return agents.send(DurableAgentCall(function), to: key) }
         let error = ClusterError(.limit, "it is discarded, because this server or the kind's reference has stopped")
-        cluster.local.recordDeadLetter(for: actor.description, of: DurableAgentCall<State>.self, error)
+        let type = DurableAgentCall<State>.self
+        cluster.local.recordDeadLetter(for: actor.description, of: type, error, isReported: true)
         cluster.registry.failedCasts.log(key: key, of: actor.kind, error)
     }
 

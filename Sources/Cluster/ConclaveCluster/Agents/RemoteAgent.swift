@@ -47,6 +47,6 @@ public struct RemoteAgent<State: RemoteAgentState>: Behavior {
         let subject = body.hasReply ? "a call of \(path.printable)" : "a function that was cast to \(path.printable)"
         let text = "\(subject) failed: \("\(error)".printable)"
         let fields = ["actor": path, "function": body.name.printable]
-        context.system.publishAndPrint(LogLine(level, text, event: "cluster", fields))
+        context.system.logLines.publish(LogLine(level, text, event: "cluster", fields))
     }
 }

@@ -16,12 +16,12 @@ final class FailedCastLog: Sendable {
         let outcome = reason == .outcomeUnknown || reason == .stopped ? "may or may not have run" : "failed"
         let cause = String(forLog: "\(error)".shortened)
         let text = "a function for the agent \(kind) \"\(key.excerpt)\" \(outcome): \(cause)"
-        local.log(level, text, ["kind": kind.text, "key": key], printed: true)
+        local.log(level, text, ["kind": kind.text, "key": key])
     }
 
     func logInvalidSend(key: String, of kind: ClusterName, _ error: any Error) {
         let text = "a message for \(kind) \"\(key.excerpt)\" is not sent: \(String(forLog: "\(error)".shortened))"
-        local.log(level(for: kind, isRefusal: true), text, ["kind": kind.text], printed: true)
+        local.log(level(for: kind, isRefusal: true), text, ["kind": kind.text])
     }
 
     private func level(for kind: ClusterName, isRefusal: Bool) -> LogLine.Level {

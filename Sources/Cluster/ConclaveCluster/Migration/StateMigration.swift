@@ -113,7 +113,7 @@ package struct StateMigration: Sendable {
             case .planned:
                 _ = try await readiness()
                 let text = "the repair \(request.id) migrates \(kind). " + progress.planLines.joined(separator: "; ")
-                local.system.publishAndPrintWhole(local.logLine(.warning, text, logFields))
+                local.system.logLines.publishWhole(local.logLine(.warning, text, logFields))
                 progress.phase = .converting
             case .converting: try await convert(&progress, readiness())
             case .checking, .done: try await check(&progress)
@@ -181,7 +181,7 @@ package struct StateMigration: Sendable {
     private var logFields: [String: String] { ["kind": kind.text, "request": request.id.text] }
 
     private func log(_ level: LogLine.Level, _ text: String) {
-        local.log(level, "the repair \(request.id) \(text)", logFields, printed: level == .warning)
+        local.log(level, "the repair \(request.id) \(text)", logFields)
     }
 }
 

@@ -171,7 +171,7 @@ extension DurableRepairs {
     ) {
         let fields = more.merging(["kind": kind.text, "request": request.id.text]) { $1 }
         let text = "the repair \(request.id) \(action), in \(plan.textWithoutValues(namesFields: !kind.isKindOfJob))"
-        cluster.system.publishAndPrintWhole(cluster.local.logLine(.warning, text, fields))
+        cluster.system.logLines.publishWhole(cluster.local.logLine(.warning, text, fields))
     }
 
     /// The names of a state's outermost fields. Names below them may be the keys of a dictionary, which are data.
@@ -184,7 +184,7 @@ extension DurableRepairs {
     func logged(_ error: any Error, _ request: Repair.Request) -> any Error {
         let isUnknown = (error as? ClusterError)?.reason == .outcomeUnknown || error is CancellationError
         let text = "the repair \(request.id) \(isUnknown ? "has an unknown outcome" : "has changed nothing")"
-        cluster.local.log(.warning, "\(text): \("\(error)".printable)", ["request": request.id.text], printed: true)
+        cluster.local.log(.warning, "\(text): \("\(error)".printable)", ["request": request.id.text])
         return error
     }
 

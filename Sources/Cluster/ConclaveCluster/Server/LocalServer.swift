@@ -38,17 +38,16 @@ final class LocalServer: Sendable {
     /// The nanoseconds until a value of `now`.
     func idleTime(until time: Nanoseconds) -> Nanoseconds { time.since(now) }
 
-    /// - Parameter printed: whether a warning reaches standard error in a program without a log. An error always does.
-    func log(_ level: LogLine.Level, _ text: String, _ fields: [String: String] = [:], printed: Bool = false) {
-        let line = logLine(level, text, fields)
-        if printed { system.publishAndPrint(line) } else { system.logLines.publish(line) }
+    func log(_ level: LogLine.Level, _ text: String, _ fields: [String: String] = [:]) {
+        system.logLines.publish(logLine(level, text, fields))
     }
 
     func logLine(_ level: LogLine.Level, _ text: String, _ fields: [String: String]) -> LogLine {
         LogLine(level, "\(id): \(text)", event: "cluster", fields.merging(["node": "\(id)"]) { $1 })
     }
 
-    func recordDeadLetter(for recipient: String, of type: Any.Type, _ error: any Error) {
-        root.recordDeadLetter(for: recipient, of: type, .failed(error))
+    /// - Parameter isReported: the sender gets the error, or another line of the log counts the message.
+    func recordDeadLetter(for recipient: String, of type: Any.Type, _ error: any Error, isReported: Bool = false) {
+        root.recordDeadLetter(for: recipient, of: type, .failed(error), isReported: isReported)
     }
 }

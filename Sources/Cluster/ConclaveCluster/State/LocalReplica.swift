@@ -68,6 +68,6 @@ final class LocalReplica: Sendable {
                 indexLimitBytes: indexLimitBytes
             )
         }
-        for line in lines { local.log(line.isWarning ? .warning : .info, line.text, line.fields, printed: true) }
+        for line in lines { local.log(line.isWarning ? .warning : .info, line.text, line.fields) }
     }
 }

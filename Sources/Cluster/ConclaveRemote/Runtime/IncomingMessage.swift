@@ -142,7 +142,8 @@ final class IncomingMessage: @unchecked Sendable {
         }
         release()
         let path = export?.actor.path ?? "an asker"
-        session.directory.root.recordDeadLetter(for: path, of: recipient.valueType, .failed(error))
+        let isAsk = !header.replyTimes.isEmpty || header.kind == .value
+        session.directory.root.recordDeadLetter(for: path, of: recipient.valueType, .failed(error), isReported: isAsk)
         if header.kind == .value { session.takeReply(header.target)?.fail(error) }
         returnCredit()
     }
@@ -155,7 +156,7 @@ final class IncomingMessage: @unchecked Sendable {
         let subject = "a message from \(session.server) to \(path.printable)"
         let text = "\(directory.id): \(subject) is unreadable: \(error.description.printable)"
         let fields = ["node": "\(directory.id)", "actor": path]
-        directory.system.publishAndPrint(LogLine(level, text, event: "cluster", fields))
+        directory.system.logLines.publish(LogLine(level, text, event: "cluster", fields))
     }
 
     /// In order, because a reply that the value did not keep fails its ask here.
@@ -165,7 +166,9 @@ final class IncomingMessage: @unchecked Sendable {
         dropReplies(isMessage ? .noProcess : .unanswered) { _ in true }
         guard isMessage else { return recordLate() }
         if !isForService {
-            session.directory.root.recordDeadLetter(for: "the ended actor \(header.target)", of: Any.self, .noProcess)
+            let root = session.directory.root
+            let isAsk = !header.replyTimes.isEmpty
+            root.recordDeadLetter(for: "the ended actor \(header.target)", of: Any.self, .noProcess, isReported: isAsk)
         }
         returnCredit()
     }

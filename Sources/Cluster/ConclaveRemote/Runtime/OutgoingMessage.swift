@@ -46,7 +46,7 @@ final class OutgoingMessage: Encoding, @unchecked Sendable {
         let now = directory.system.clock.steadyNow
         let level: LogLine.Level = directory.refusalWarnings.withLock { $0.allows(cause, at: now) } ? .warning : .debug
         let text = "\(directory.id): a value for \(server) is not sent: \(cause)"
-        directory.system.publishAndPrint(LogLine(level, text, event: "cluster", ["node": "\(directory.id)"]))
+        directory.system.logLines.publish(LogLine(level, text, event: "cluster", ["node": "\(directory.id)"]))
     }
 
     /// Returns the index that stands for the reply in the payload.

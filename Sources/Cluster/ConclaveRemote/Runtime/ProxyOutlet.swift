@@ -85,7 +85,7 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
         let (outgoing, session) = try reuse(note, for: message) ?? take(message, proxy)
         let kind: MessageHeader.Kind = original.address.credits > 0 ? .waitingSend : .message
         guard let refusal = session.admit(outgoing, kind, to: original) else { return nil }
-        guard case .full = refusal else { throw Self.refuse(refusal, proxy, outgoing.releaseReplies) }
+        guard case .full = refusal else { throw Self.refuse(refusal, proxy, isThrown: true, outgoing.releaseReplies) }
         proxy.recordProxyOverflow()
         let waiter = WaitingSender(outgoing, kind, to: original)
         session.add(waiter)
@@ -93,7 +93,7 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
             switch await session.outcome(of: waiter) {
             case .sent: return
             case .waiting: throw CancellationError()
-            case .ended(let reason): throw Self.refuse(.ended(reason), proxy, outgoing.releaseReplies)
+            case .ended(let reason): throw Self.refuse(.ended(reason), proxy, isThrown: true, outgoing.releaseReplies)
             }
         }
     }
@@ -126,20 +126,23 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
 
     /// Makes a dead letter of the message that `destroy` destroys. Returns the error for a sender that can throw.
     @discardableResult
-    private static func refuse(_ refusal: Refusal, _ proxy: ActorHandle, _ destroy: () -> Void) -> any Error {
+    private static func refuse(_ refusal: Refusal, _ proxy: ActorHandle, isThrown: Bool = false, _ destroy: () -> Void)
+        -> any Error
+    {
+        func drop(_ reason: DeadLetter.Reason, failing asks: AskError) {
+            let isAsk = asks.failAsks(droppedBy: destroy)
+            proxy.recordDeadLetter(reason, isReported: isThrown || isAsk)
+        }
         switch refusal {
         case .full:
             proxy.recordProxyOverflow()
-            AskError.mailboxFull.failAsks(droppedBy: destroy)
-            proxy.recordDeadLetter(.mailboxFull(.rejectNewest))
+            drop(.mailboxFull(.rejectNewest), failing: .mailboxFull)
             return AskError.mailboxFull
         case .ended(let reason):
-            AskError.afterEnd(reason).failAsks(droppedBy: destroy)
-            proxy.recordDeadLetter(.ended(reason))
+            drop(.ended(reason), failing: .afterEnd(reason))
             return SendError.ended(reason)
         case .unsendable(let error):
-            AskError.undeliverable(error).failAsks(droppedBy: destroy)
-            proxy.recordDeadLetter(.ended(.failed(error)))
+            drop(.ended(.failed(error)), failing: .undeliverable(error))
             return error
         }
     }

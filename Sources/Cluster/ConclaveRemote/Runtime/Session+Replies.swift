@@ -65,11 +65,12 @@ extension Session {
                     directory.root.recordDeadLetter(
                         for: "/\(server)",
                         of: Value.self,
-                        .failed(RemoteError.replyRefused)
+                        .failed(RemoteError.replyRefused),
+                        isReported: true
                     )
                 }
             } catch {
-                directory.root.recordDeadLetter(for: "/\(server)", of: Value.self, .failed(error))
+                directory.root.recordDeadLetter(for: "/\(server)", of: Value.self, .failed(error), isReported: true)
                 endRelay(number, with: .thrown(reply: number, .other(error)))
             }
         case .thrown(let error): endRelay(number, with: .thrown(reply: number, TravelingError(error, pack)))

@@ -7,7 +7,7 @@ import Synchronization
 final class NodePublisher: NodeObserver {
     let events = Topic<RaftNodeEvent>()
     private let id: NodeID
-    private let lines: Topic<LogLine>
+    private let lines: SystemLog
     private let hasAwaitedFounders = Atomic(false)
     private let links: LinkLog
     private let stalls: StallLog?

@@ -55,7 +55,7 @@ public struct QueryAnswers<Machine: StateMachine>: AsyncSequence, Sendable {
 
     private func answerWhileMember(after previous: Element?) async throws -> Element? {
         // The subscription comes first, so that no removal falls between it and the check.
-        let events = node.events.events()
+        let events = node.events.events(limit: 1)
         try checkMembership()
         return try await withThrowingTaskGroup(of: Element.self) { group in
             defer { group.cancelAll() }

@@ -5,11 +5,11 @@ import Synchronization
 final class StallLog: Sendable {
     private let text: String
     private let clock: ActorClock
-    private let publish: @Sendable (LogLine) -> Void
+    private let lines: SystemLog
     private let limit = Mutex(WarningLimit())
 
     /// - Parameters:
-    ///   - directory: nil for a disk in memory. A real disk's warning also reaches a program without a log.
+    ///   - directory: nil for a disk in memory.
     ///   - options: the names of the options to raise.
     init(directory: String?, options: String, in system: ActorSystem) {
         text = """
@@ -18,14 +18,12 @@ final class StallLog: Sendable {
             syncs take over 1 s and there are other servers, also raise \(options)
             """
         clock = system.clock
-        publish = { [weak system] line in
-            if directory == nil { system?.logLines.publish(line) } else { system?.publishAndPrint(line) }
-        }
+        lines = system.logLines
     }
 
     func record(as line: (String) -> LogLine) {
         let now = clock.now.nanoseconds
         guard limit.withLock({ $0.allows(at: now, every: Duration.seconds(60).nanoseconds) }) else { return }
-        publish(line(text))
+        lines.publish(line(text))
     }
 }

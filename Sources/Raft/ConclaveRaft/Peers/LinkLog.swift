@@ -10,9 +10,7 @@ package final class LinkLog: Sendable {
     private let id: NodeID
     private let links: String
     private let clock: ActorClock
-    private let lines: Topic<LogLine>
-    /// Also reaches standard error in a program without a log.
-    private let publishAndPrint: @Sendable (LogLine) -> Void
+    private let lines: SystemLog
     private let policy = Mutex(LinkLogPolicy())
 
     /// - Parameter links: what the lines call a link, such as "the link".
@@ -21,7 +19,6 @@ package final class LinkLog: Sendable {
         self.links = links
         clock = system.clock
         lines = system.logLines
-        publishAndPrint = { [weak system] in system?.publishAndPrint($0) }
     }
 
     package func record(_ event: NetworkEvent) { publish(event, isSelected: updatePolicy(with: event)) }
@@ -52,8 +49,7 @@ package final class LinkLog: Sendable {
             case .linkFailed(_, let failure, _) where failure.concernsSecret: .error
             default: .warning
             }
-        let line = LogLine(level, "\(id): \(text(of: event))", event: "raft", ["node": "\(id)"])
-        if case .unencrypted = event { publishAndPrint(line) } else { lines.publish(line) }
+        lines.publish(LogLine(level, "\(id): \(text(of: event))", event: "raft", ["node": "\(id)"]))
     }
 
     private func text(of event: NetworkEvent) -> String {

@@ -137,7 +137,7 @@ struct LogWriter: Behavior {
         switch consume message {
         case .synced: try finishSync(context)
         // No limit: these messages would otherwise wait in the mailbox.
-        case let other where log.isSyncing: try context.stash(other, limit: .max)
+        case let other where log.isSyncing: try context.stash(other)
         case .write(let write) where write.snapshot == nil: try append(write)
         case let other: try usingDisk { try handle(other, context) }
         }

@@ -11,6 +11,10 @@ private enum CommentSnippets {
 
     static func references(_ account: ActorRef<Account.Message>, _ amounts: [Int]) async throws {
         for amount in amounts { try await account.sendWhenRoom(.deposit(amount)) }
+        let savers = Group<Account.Message>()
+        for amount in amounts { try await savers.broadcastWhenRoom(.deposit(amount)) }
+        let bonuses = Topic<Int>()
+        for amount in amounts { try await bonuses.publishWhenRoom(amount) }
 
         account.stop()
         _ = try await account.terminated()

@@ -156,7 +156,7 @@ private struct TargetRecorder: Behavior {
         let world = try World()
         try world.run { concierge in
             let late = await #expect(throws: AskError.self) { try await concierge.wait(seconds: 6) }
-            #expect(late?.description == AskError.timeout.description)
+            #expect(late?.description.hasPrefix(AskError.timeout.description) == true)
             async let lost: Void = concierge.wait(seconds: 2)
             try await world.pair.away.system.clock.sleep(for: .seconds(1))
             world.pair.servers.disconnect(NodeID(1), NodeID(2))
@@ -179,7 +179,7 @@ private struct TargetRecorder: Behavior {
             world.pair.servers.heal()
             try await world.pair.away.system.clock.sleep(for: .seconds(10))
             let error = await #expect(throws: AskError.self) { try await far.list() }
-            #expect(error?.description == AskError.noProcess.description)
+            #expect(error?.description.hasPrefix(AskError.noProcess.description) == true)
             let guests = try await near.list()
             #expect(guests == [])
         }

@@ -72,7 +72,7 @@ private func outcome(of call: () async throws -> Void) async -> String {
             await pair.simulation.sleep(for: .milliseconds(100))
             async let stop: Void = ending.apply(to: pair.home)
             await pair.simulation.sleep(for: .seconds(2))
-            #expect(await outcome { try await far[0].pay(seconds: 0) } == "\(AskError.noProcess)")
+            #expect(await outcome { try await far[0].pay(seconds: 0) }.hasPrefix(AskError.noProcess.description))
             #expect(pair.away.status.nameCount == 1)
             for call in calls { try await call.value }
             await stop

@@ -100,6 +100,9 @@ private struct Report: DurableBehavior {
                 let paid = try await accounts.ask("ann", requestID: "order-17") { .pay(5, to: "bob", $0) }
                 #expect(paid)
             }
+            // An actor's retry with the same id does not pay again.
+            let payer = try cluster.system.spawn { Payer(accounts: accounts) }
+            #expect(try await payer.ask { .pay($0) })
             let directory = cluster.durableActors
             let keys = try await directory.keys(of: "account", prefix: "a")
             let ann = try await directory.actor("ann", of: "account")
@@ -219,5 +222,20 @@ private struct Report: DurableBehavior {
         try addServer(through: survivor)
         for id in [NodeID(2), NodeID(3)] { try restart(id) }
         #expect(try pay(3, through: NodeID(4)) == ["balance": 5, "addedTurns": 3])
+    }
+}
+
+private struct Payer: Behavior {
+    enum Message { case pay(Reply<Bool>), paid(Result<Bool, any Error>) }
+    let accounts: ActorRef<KeyedMessage<String, Account.Message>>
+    var caller: Reply<Bool>?
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+        switch message {
+        case .pay(let reply):
+            caller = reply
+            context.ask(accounts, key: "ann", requestID: "order-17", { .pay(5, to: "bob", $0) }) { .paid($0) }
+        case .paid(let result): caller?(try result.get())
+        }
     }
 }

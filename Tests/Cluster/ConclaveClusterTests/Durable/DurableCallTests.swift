@@ -73,7 +73,7 @@ private struct Lobby: DurableBehavior {
             let error = #expect(throws: AskError.self) {
                 try world.ask(key, .append(number), through: caller, timeout: .milliseconds(300))
             }
-            #expect(error?.description == AskError.timeout.description)
+            #expect(error?.description.hasSuffix("and a timeout of 0.3 seconds)") == true)
         }
         #expect(try world.ask(key, .append(3), through: caller) == [3])
     }

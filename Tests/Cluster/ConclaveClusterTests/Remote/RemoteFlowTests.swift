@@ -162,7 +162,7 @@ import Testing
             #expect(world.traffic(at: 1).queuedBytes < 140_000)
             desk.send(blob)
             let failure = await remoteFailure { try await desk.ask { .ping($0) } }
-            #expect(failure == "\(AskError.mailboxFull)")
+            #expect(failure.hasPrefix(AskError.mailboxFull.description + " (asked "))
             await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { try await desk.sendWhenRoom(.note(0)) }
                 await world.pass()
@@ -212,7 +212,7 @@ import Testing
                     _ = try? await desk.ask(timeout: .seconds(1)) { .tell(desk, [.note(9), .hold($0)]) }
                 }
                 let result = await remoteFailure { try await desk.ask { .echo(1, $0) } }
-                #expect(result == (overflow == .rejectNewest ? "\(AskError.mailboxFull)" : "returned 1"))
+                #expect(result.hasPrefix(overflow == .rejectNewest ? AskError.mailboxFull.description : "returned 1"))
                 await world.pass(.seconds(3))
             }
             #expect(world.log.lines == ["1", "2", "1", "2", "3"])
@@ -247,7 +247,7 @@ import Testing
                 for _ in 0...50 { context.ask(desk, { .hold($0) }, { .log("\($0)") }) }
             }
             await world.pass()
-            #expect(world.log.lines == ["failure(\(AskError.mailboxFull))"])
+            #expect(world.log.lines.map { $0.hasPrefix("failure(\(AskError.mailboxFull.description)") } == [true])
             await world.pass(.seconds(6))
             _ = try await desk.ask { .ping($0) }
         }

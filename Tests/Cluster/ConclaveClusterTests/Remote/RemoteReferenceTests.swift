@@ -31,17 +31,17 @@ import Testing
             let desk = try world.desk(on: home, .transient)
             let jam = home == 1 ? "paper jam" : "RemoteJam: paper jam"
             let dropped = await remoteFailure { try await desk.ask { .drop($0) } }
-            #expect(dropped == "\(AskError.unanswered)")
+            #expect(dropped.hasPrefix(AskError.unanswered.description + " (asked "))
             let refused = await remoteFailure { try await desk.ask { .refuse($0) } }
             #expect(refused == jam)
             let crashed = await remoteFailure { try await desk.ask { .crash($0) } }
             #expect(crashed == "the actor was restarted before it replied: failed(\(jam))")
             let late = await remoteFailure { try await desk.ask { .hold($0) } }
-            #expect(late == "\(AskError.timeout)")
+            #expect(late.hasPrefix(AskError.timeout.description + " (asked "))
             desk.send(.quit)
             for _ in 0..<2 {
                 let ended = await remoteFailure { try await desk.ask { .echo(1, $0) } }
-                #expect(ended == "\(AskError.noProcess)")
+                #expect(ended.hasPrefix(AskError.noProcess.description + " (asked "))
             }
             #expect(world.deadLetters.count == 2)
         }

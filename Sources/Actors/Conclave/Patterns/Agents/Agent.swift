@@ -163,7 +163,7 @@ extension Agent {
     /// Sends `action` when the running action has succeeded.
     @usableFromInline
     func hold(_ action: AgentAction<State>) {
-        guard let ref else { return }
+        guard let ref else { return refuse() }
         let baggage = ref.cell.packBaggage()
         ThreadState.current.pointee.sends.held?.takeUnretainedValue().hold { ref.send(action, with: baggage) }
     }
@@ -227,8 +227,9 @@ extension Agent {
     ///
     /// While an agent is watched, each action works on a copy of the state.
     ///
-    /// - Parameter limit: the maximum number of waiting changes. Beyond it the oldest are dropped and counted.
-    public func changes(limit: Int = 1024) -> TopicEvents<(old: State, new: State)> {
+    /// - Parameter limit: the maximum number of waiting changes, beyond which the oldest are dropped and counted. By
+    ///   default there is none.
+    public func changes(limit: Int = .max) -> TopicEvents<(old: State, new: State)> {
         shared.watch(ref?.cell).events(limit: limit)
     }
 

@@ -89,6 +89,10 @@ extension KeyedMessage: Sendable where ChildMessage: Sendable {}
 extension KeyedMessage.Request: Sendable where ChildMessage: Sendable {}
 
 extension KeyedMessage: ForwardedMessage {
+    @usableFromInline var addressedKey: AnyHashable? {
+        if case .deliver(let key, _, _, _) = request { key } else { nil }
+    }
+
     @inlinable
     static func attach(ticket: CapacityTicket?, wait: HandlerWait?, to message: UnsafeMutableRawPointer) {
         let message = message.assumingMemoryBound(to: Self.self)

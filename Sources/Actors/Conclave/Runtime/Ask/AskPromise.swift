@@ -28,6 +28,8 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     @exclusivity(unchecked) private(set) final var beganFollowed = false
     /// When the ask began, on the clock of `OpenAsks`. 0 unless `beganFollowed`.
     @exclusivity(unchecked) private(set) final var beginTick: UInt64 = 0
+    /// Set before the timer starts, and read only after that.
+    @exclusivity(unchecked) private final var timeoutNanoseconds: UInt64 = 0
     /// The system of `asked`, which keeps it alive.
     final let system: Unmanaged<ActorSystem>
     /// Retained from `open` until `reset`. Each use of a strong variable would retain the actor again, and its senders
@@ -131,7 +133,9 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         return try outcome.get()
     }
 
-    override func fire() { fail(.timeout) }
+    override func fire() { if isPending { end(throwing: timeoutError) } }
+
+    final var timeoutError: AskError { .timeout(ask: FailedAsk(asked, timeout: .nanoseconds(timeoutNanoseconds))) }
 
     @usableFromInline
     final var isPending: Bool { phase.load(ordering: .relaxed) < Phase.settled }
@@ -145,7 +149,18 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     }
 
     /// Ends the ask without a reply.
-    func fail(_ error: AskError) { end(throwing: Undeliverable.cause(of: error) ?? error) }
+    func fail(_ error: AskError) { end(throwing: Undeliverable.cause(of: error) ?? named(error)) }
+
+    /// Adds this ask to an `AskError` that names none.
+    func named(_ error: any Error) -> any Error {
+        guard isPending, let error = error as? AskError else { return error }
+        defer { finishAccess() }
+        // A durable call has a timer of its own, with the ask's deadline. The timers' lock orders the read.
+        if case .timeout(nil) = error, asked.system.timers.deadline(of: self, in: timerShard) != nil {
+            return timeoutError
+        }
+        return error.naming(FailedAsk(asked, timeout: nil))
+    }
 
     /// Returns false if the ask was already settled.
     @discardableResult
@@ -193,8 +208,9 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     @inline(__always) @discardableResult
     final func startTimer(_ timeout: Duration, since start: UInt64? = nil) -> Bool {
         SimulatedEffect.record(.asks(ObjectIdentifier(self)))
+        timeoutNanoseconds = timeout.nanoseconds
         return system._withUnsafeGuaranteedRef { system in
-            let deadline = (start ?? system.timers.now).addingWithoutOverflow(timeout.nanoseconds)
+            let deadline = (start ?? system.timers.now).addingWithoutOverflow(timeoutNanoseconds)
             defer { if !beganFollowed, system.openAsks.areFollowed { system.openAsks.add(self) } }
             return system.timers.addTimeout(self, deadline: deadline, in: timerShard)
         }

@@ -22,7 +22,7 @@ extension ActorCell {
         }
         guard let lane else {
             guard let reason = sendBeforeEndOfMail(message) else { return true }
-            refuse(message, .ended(reason))
+            refuse(message, .ended(reason), isReported: true)
             throw SendError.ended(reason)
         }
         recordDirectSend(of: message)
@@ -65,7 +65,9 @@ extension ActorCell {
             if let message = waiter.message.take() { destroy(message) }
             waiter.resume(throwing: CancellationError())
         case .decided(.ended(let reason)):
-            if let message = waiter.message.take() { refuse(message, .ended(reason)) }
+            if let message = waiter.message.take() {
+                refuse(message, .ended(reason), isReported: waiter.continuation != nil)
+            }
             waiter.resume(throwing: SendError.ended(reason))
         case .decided(let verdict):
             if case .displaced(let oldest) = verdict { refuse(oldest, sender: nil, .mailboxFull(.dropOldest)) }

@@ -18,6 +18,8 @@ struct ReleaseQueue {
 struct CleanUp {
     /// The error of an unanswered ask whose token is destroyed now. Nil outside the runtime's own clean-up.
     var askFailure: AskError?
+    /// How many asks have failed with an `askFailure`. It wraps.
+    var failedAskCount = 0
     /// Stored separately, because the thread sanitizer counts a change to an array as a write to the whole
     /// `ThreadState`, which other threads read. SAFETY: only the owning thread uses it, until it calls `free`.
     fileprivate let releases = UnsafeMutablePointer<ReleaseQueue>.allocate(capacity: 1)
@@ -36,6 +38,13 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
         pointee.cleanUp.askFailure = error
         defer { pointee.cleanUp.askFailure = before }
         return body()
+    }
+
+    /// Returns whether `destroy` has failed an ask with the `askFailure`, so that an asker knows of the loss.
+    func failsAsk(_ destroy: () -> Void) -> Bool {
+        let before = pointee.cleanUp.failedAskCount
+        destroy()
+        return pointee.cleanUp.failedAskCount != before
     }
 
     /// Calls `clear` to release `owned`. If this thread is already releasing something, `owned` is released after that.

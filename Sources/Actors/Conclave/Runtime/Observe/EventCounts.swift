@@ -31,31 +31,40 @@ extension ActorSystem {
     public func onEvent(_ handler: @escaping @Sendable (SystemEvent) -> Void) { events.observe(handler) }
 
     /// Publishes an event. Further events caused by its subscribers are only counted, to prevent an endless loop.
-    func publish(_ event: @autoclosure () -> SystemEvent) {
-        guard events.hasSubscribers else { return }
+    ///
+    /// - Parameter peer: the other side's address, if the event is about the actor of a connection.
+    func publish(_ event: @autoclosure () -> SystemEvent, peer: String? = nil) {
+        guard events.hasSubscribers || logLines.entries.hasSubscribers else { return }
         let thread = ThreadState.current
         guard !thread.pointee.sends.isPublishing else { return }
-        thread.pointee.sends.isPublishing = true
-        // An agent's action may be running on this thread. The subscribers' sends must not be held with the action's.
-        let held = thread.pointee.sends.held
-        thread.pointee.sends.held = nil
-        defer {
-            thread.pointee.sends.isPublishing = false
-            thread.pointee.sends.held = held
+        thread.publishing {
+            let event = event()
+            logLines.entries.publish(.event(event, peer: peer))
+            events.publish(event)
         }
-        events.publish(event())
     }
 
+    /// - Parameter isReported: the sender gets an error, or another line of the log counts the message.
     func publishDeadLetter(
         for recipient: @autoclosure () -> String,
         of type: Any.Type,
         from sender: @autoclosure () -> String? = nil,
         _ reason: DeadLetter.Reason,
-        isRoutine: @autoclosure () -> Bool = false
+        isReported: Bool = false
     ) {
         counters.withLock { $0.deadLetters += 1 }
-        if endReport.isShuttingDown, !isRoutine() { endReport.recordDropped(for: recipient()) }
-        publish(.deadLetter(DeadLetter(messageType: type, recipient: recipient(), sender: sender(), reason: reason)))
+        func letter() -> DeadLetter {
+            DeadLetter(messageType: type, recipient: recipient(), sender: sender(), reason: reason)
+        }
+        if logLines.isRead, let cause = reason.loss, !(type is any RoutineMessage.Type) {
+            if !endReport.isShuttingDown {
+                if !isReported { lossWarnings.add(1, cause, at: timers.now) { DroppedMail(letter()) } }
+            } else if !isReported || !endReport.isSummarized {
+                endReport.recordDropped(for: recipient())
+                reportLossAfterShutdown()
+            }
+        }
+        publish(.deadLetter(letter()))
     }
 
     /// - Parameter isThrown: whether the error is also thrown to a caller. A thrown error is not printed.
@@ -64,29 +73,34 @@ extension ActorSystem {
         recorder.addFailure()
         recorder.recordEnd(of: cell, "\(error)")
         if isThrown {
-            publish(.actorFailed(path: cell.path, error: error))
+            publish(.actorFailed(path: cell.path, error: error), peer: cell.peer)
         } else {
-            publishAndPrint(.actorFailed(path: cell.path, error: error))
+            publishAndPrint(.actorFailed(path: cell.path, error: error), peer: cell.peer)
         }
     }
 
     /// Publishes an event and prints it for the operator, even without subscribers.
-    func publishAndPrint(_ event: @autoclosure () -> SystemEvent) {
-        if case .standardError = failureOutput, !endReport.isShuttingDown || endReport.printed.admit() {
-            FailureLog.shared.print { [event = event(), name] in event.failureLine(in: name) }
+    func publishAndPrint(_ event: @autoclosure () -> SystemEvent, peer: String? = nil) {
+        if logLines.output == .standardError, mayPrint() {
+            FailureLog.shared.print { [event = event(), name] in event.failureLine(in: name, peer: peer) }
         }
-        publish(event())
+        publish(event(), peer: peer)
     }
 
-    /// Publishes a line. If the program has set no log, a warning is printed too, as every error is.
-    package func publishAndPrint(_ line: LogLine) {
-        if line.level == .warning { defaultLog.print(line) }
-        logLines.publish(line)
-    }
+    /// Counts a line about one actor. A shutdown prints only the first few.
+    func mayPrint() -> Bool { !endReport.isShuttingDown || endReport.printed.admit() }
+}
 
-    /// The same for a warning that is a record: the limits on the length and the rate of lines do not apply.
-    package func publishAndPrintWhole(_ line: LogLine) {
-        defaultLog.printWhole(line)
-        logLines.publish(line)
+extension UnsafeMutablePointer where Pointee == ThreadState {
+    /// Runs code that calls the subscribers of events or of the log.
+    func publishing(_ body: () -> Void) {
+        let wasPublishing = exchange(&pointee.sends.isPublishing, with: true)
+        // An agent's action may be running on this thread. The subscribers' sends must not be held with the action's.
+        let held = pointee.sends.held.take()
+        defer {
+            pointee.sends.isPublishing = wasPublishing
+            pointee.sends.held = held
+        }
+        body()
     }
 }

@@ -1,10 +1,8 @@
 internal import ConclaveSystem
 internal import Dispatch
-internal import Synchronization
 
-/// Where a system reports actor failures, restart limits, and messages that are lost when a parent or the system stops.
-/// Unless the program calls `ActorSystem.onLog`, it also gets all errors of a Raft node or a cluster, and the
-/// warnings about durable actors and jobs.
+/// Where a system prints its actors' failures and its lost messages. Unless the program calls `ActorSystem.onLog`, all
+/// other warnings and errors go there too.
 ///
 /// ```swift
 /// let system = ActorSystem("bank", failureOutput: .none)
@@ -22,41 +20,15 @@ public enum FailureOutput: Sendable {
 
 extension SystemEvent {
     /// The line to print for a failure.
-    func failureLine(in system: String) -> String { "\(self)".failureLine(in: system, limitScalars: 1000) }
+    func failureLine(in system: String, peer: String? = nil) -> String {
+        text(peer: peer).failureLine(in: system, limitScalars: 1000)
+    }
 }
 
 extension String {
-    fileprivate func failureLine(in system: String, limitScalars: Int) -> String {
+    func failureLine(in system: String, limitScalars: Int) -> String {
         let start = String(unicodeScalars.prefix(limitScalars))
         return "conclave: \(system): " + start.split(whereSeparator: \.isNewline).joined(separator: " ").forLog
-    }
-}
-
-/// Prints the errors among a system's log lines until the program sets its own log.
-final class DefaultLog: Sendable {
-    private let system: String
-    /// Relaxed: it guards no other data.
-    private let isOn: Atomic<Bool>
-
-    init(_ output: FailureOutput, of system: String, lines: Topic<LogLine>) {
-        self.system = system
-        isOn = Atomic(output == .standardError)
-        if output == .standardError { lines.observe { [self] in if $0.level == .error { print($0) } } }
-    }
-
-    func turnOff() { isOn.store(false, ordering: .relaxed) }
-
-    func printWhole(_ line: LogLine) {
-        guard isOn.load(ordering: .relaxed) else { return }
-        if !FailureLog.shared.printWhole(line.text.failureLine(in: system, limitScalars: .max)) { print(line) }
-    }
-
-    func print(_ line: LogLine) {
-        guard isOn.load(ordering: .relaxed) else { return }
-        FailureLog.shared.print(isWarning: line.level < .error) { [system] in
-            // The line may have a key before an error of 1,000 bytes.
-            line.text.failureLine(in: system, limitScalars: 4000)
-        }
     }
 }
 
@@ -110,6 +82,8 @@ final class FailureLog: Sendable {
     private let queue = DispatchQueue(label: "conclave.failures")
     /// The size of the lines of `printWhole` that wait.
     private let wholeBytes = Guarded(0)
+    /// See `runSoon`.
+    private let postponed = Guarded<[ObjectIdentifier: @Sendable () -> Void]>([:])
     private static var wholeLimitBytes: Int { 16 << 20 }
     /// How long the process waits for unprinted lines when it exits.
     private static var timeout: DispatchTimeInterval { .seconds(1) }
@@ -167,13 +141,26 @@ final class FailureLog: Sendable {
         if count > 0 { Self.write("conclave: \(count) more \(ofWarnings ? "warnings" : "failures") were not printed") }
     }
 
+    /// Runs `body` after one period, or when the process exits. It replaces an earlier `body` of the same owner.
+    func runSoon(for owner: AnyObject, _ body: @escaping @Sendable () -> Void) {
+        let id = ObjectIdentifier(owner)
+        guard postponed.withLock({ $0.updateValue(body, forKey: id) }) == nil else { return }
+        queue.asyncAfter(deadline: .now() + .nanoseconds(Int(LineLimit.period))) {
+            self.postponed.withLock { $0.removeValue(forKey: id) }?()
+        }
+    }
+
     /// Waits until everything is printed. Returns false if that takes too long.
     @discardableResult
     func finish() -> Bool {
         let isDone = DispatchSemaphore(value: 0)
-        queue.async {
-            for ofWarnings in [false, true] { self.printCount(ofWarnings: ofWarnings) }
-            isDone.signal()
+        queue.async { [self] in
+            for body in postponed.withLock({ exchange(&$0, with: [:]) }).values { body() }
+            // Behind the lines that those have added.
+            queue.async { [self] in
+                for ofWarnings in [false, true] { printCount(ofWarnings: ofWarnings) }
+                isDone.signal()
+            }
         }
         return isDone.wait(timeout: .now() + Self.timeout) == .success
     }

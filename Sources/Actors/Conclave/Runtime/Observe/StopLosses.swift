@@ -44,7 +44,7 @@ extension ActorCell {
             count > 0, !takesRoutineMessages, !isKilledByChoice
         else { return }
         if system.endReport.isShuttingDown { return system.recordLoss(messages: count, of: path) }
-        system.endReport.recordDropped(0, for: path, by: self, isAccepted: true)
+        system.endReport.recordDropped(0, for: path, by: self)
     }
 
     /// A cancelled handler has thrown, so the shutdown's line counts its message as dropped.
@@ -68,13 +68,28 @@ extension ActorCell {
         if !parts.isEmpty { reportCancellation(of: parts.joined(separator: " and ")) }
     }
 
+    /// No stop has waited for this work: the actor has ended itself, or has begun the work in `stopping`.
+    func reportUnfinishedWork(in sideTable: CellSideTable, after reason: ExitReason) {
+        guard reason.isNormal, finishesHandler, !sideTable.stop.skipsResults, !sideTable.stop.isOverdue,
+            sideTable.activities.work.all.contains(where: { !$0.isEndless }), !takesRoutineMessages,
+            !hasLostClient(reason)
+        else { return }
+        warnOfCancellation(
+            "\(path.forLog) ended without the result of context.run, so that work is cancelled. To wait for it, call "
+                + "context.myself.stop() instead of context.stop(), and await it in `stopping`."
+        )
+    }
+
     private func reportCancellation(of what: String) {
-        let path = path
-        let text =
+        warnOfCancellation(
             "the stop of \(path.forLog) cancelled \(what) that did not finish in time. Raise its shutdown time. "
-            + "For endless work, use context.subscribe or onStop: .cancelHandler."
+                + "For endless work, use context.subscribe or onStop: .cancelHandler."
+        )
+    }
+
+    private func warnOfCancellation(_ text: String) {
         let line = LogLine(.warning, text, event: "workCancelled", ["actor": path])
-        if !system.endReport.isShuttingDown || system.endReport.printed.admit() { system.defaultLog.print(line) }
-        system.logLines.publish(line)
+        if system.logLines.printsLines, system.mayPrint() { system.logLines.print(line) }
+        system.logLines.entries.publish(.line(line))
     }
 }

@@ -102,13 +102,20 @@ package struct ActorHandle: Hashable, Sendable {
     }
 
     /// Reports a message for this actor that its caller has destroyed.
-    package func recordDeadLetter(_ reason: DeadLetter.Reason) {
-        cell.publishDeadLetter(sender: ThreadState.current.sendingIncarnation, reason)
+    ///
+    /// - Parameter isReported: the sender gets an error, or another line of the log counts the message.
+    package func recordDeadLetter(_ reason: DeadLetter.Reason, isReported: Bool = false) {
+        cell.publishDeadLetter(sender: ThreadState.current.sendingIncarnation, reason, isReported: isReported)
     }
 
-    /// Reports a message for an actor of this system that is no longer known.
-    package func recordDeadLetter(for recipient: @autoclosure () -> String, of type: Any.Type, _ why: ExitReason) {
-        cell.system.publishDeadLetter(for: recipient(), of: type, .ended(why))
+    /// The same for an actor of this system that is no longer known.
+    package func recordDeadLetter(
+        for recipient: @autoclosure () -> String,
+        of type: Any.Type,
+        _ why: ExitReason,
+        isReported: Bool = false
+    ) {
+        cell.system.publishDeadLetter(for: recipient(), of: type, .ended(why), isReported: isReported)
     }
 
     package func recordLateReply() { cell.system.recordLateReply() }

@@ -33,6 +33,9 @@ private final class RelayedAsk<Value>: AskPromise, @unchecked Sendable {
         finish(Undeliverable.cause(of: error).map { .thrown($0) } ?? .dropped(error))
     }
 
+    /// The asker's server names the ask.
+    override func named(_ error: any Error) -> any Error { error }
+
     override func fire() { finish(.expired) }
 
     private func finish(_ outcome: RelayedOutcome<Value>) {
@@ -83,8 +86,12 @@ struct Undeliverable: Error {
 }
 
 extension AskError {
-    /// Asks whose last token is destroyed during `release` fail with this error.
-    package func failAsks(droppedBy release: () -> Void) { ThreadState.current.withAskFailure(self, release) }
+    /// Asks whose last token is destroyed during `release` fail with this error. Returns whether any has.
+    @discardableResult
+    package func failAsks(droppedBy release: () -> Void) -> Bool {
+        let thread = ThreadState.current
+        return thread.withAskFailure(self) { thread.failsAsk(release) }
+    }
 
     /// For `failAsks`: the asks fail with `cause`.
     package static func undeliverable(_ cause: any Error) -> AskError { .stopped(.failed(Undeliverable(cause: cause))) }

@@ -25,14 +25,11 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     /// A handler or `batchEnded` threw an error. Called while the thread still counts as running the actor's code.
     @usableFromInline @inline(never)
     func recordFailure(_ error: any Error) {
-        let isRefusal = (error as? StashFull)?.isFrom(pointee.cell) == true
-        let decision = isRefusal ? .resume : decide(on: error)
+        let decision = decide(on: error)
         ThreadState.current.leaveCode()
         call { cell in
             resumeIdleTimer()
-            if isRefusal {
-                cell.refuseExcessOfStash()
-            } else if decision == .resume {
+            if decision == .resume {
                 cell.system.publishFailure(of: cell, error)
             } else {
                 cell.requestEnd(.failed(error))

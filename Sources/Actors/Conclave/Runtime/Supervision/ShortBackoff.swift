@@ -39,6 +39,5 @@ extension ActorCell {
             """
         let warning = LogLine(.warning, text.forLog, event: "backoffTooShort", ["actor": path, "child": child])
         system.logLines.publish(warning)
-        system.defaultLog.print(warning)
     }
 }

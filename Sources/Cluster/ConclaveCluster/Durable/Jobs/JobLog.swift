@@ -81,7 +81,7 @@ struct JobLog {
     }
 
     private func warn(_ text: String) {
-        local.log(.warning, "the jobs \(kind) \(text)", ["kind": kind.text], printed: true)
+        local.log(.warning, "the jobs \(kind) \(text)", ["kind": kind.text])
     }
 
     private func countFailure() {
@@ -100,7 +100,7 @@ extension LocalServer {
         let fields = [
             "kind": id.kind.text, "key": id.key.text, "starterKind": starter.kind.text, "starterKey": starter.key.text,
         ]
-        log(level, "the job \(id) of \(starter) \(text)", fields, printed: true)
+        log(level, "the job \(id) of \(starter) \(text)", fields)
     }
 
     func log(_ outcome: DiscardedOutcome) {

@@ -63,7 +63,7 @@ struct Backlogs {
                 ? "no server's build can read them. Deploy one that can, or cancel them"
                 : "no server runs this kind. Call ActorCluster.run for it, or cancel them"
             let text = "jobs of the kind \(backlog.kind) wait, \(backlog.count) in all, because \(cause)"
-            local.log(.warning, text, ["kind": backlog.kind.text], printed: true)
+            local.log(.warning, text, ["kind": backlog.kind.text])
         }
     }
 }

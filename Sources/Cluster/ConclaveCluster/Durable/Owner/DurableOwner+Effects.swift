@@ -34,7 +34,7 @@ extension DurableOwner {
             passivator?.send(Passivator.Message(activations: activations))
         case .setAlarm(let delay): context.after(.microseconds(delay), send: .alarm)
         case .log(let level, let text, let actor?): local.log(level, about: actor, text)
-        case .log(let level, let text, nil): local.log(level, text, printed: true)
+        case .log(let level, let text, nil): local.log(level, text)
         }
     }
 

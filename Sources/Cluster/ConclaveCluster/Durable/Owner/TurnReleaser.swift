@@ -91,11 +91,11 @@ extension String {
 extension LocalServer {
     func log(_ level: LogLine.Level, about actor: ActorKey, _ text: String) {
         let fields = ["kind": actor.kind.text, "key": actor.key.text]
-        log(level, "the durable actor \(actor) \(text)", fields, printed: true)
+        log(level, "the durable actor \(actor) \(text)", fields)
     }
 
     fileprivate func log(_ line: TurnLine, of actor: ActorKey) {
         let fields = ["node": "\(id)", "kind": actor.kind.text, "key": actor.key.text]
-        system.publishAndPrint(LogLine(line.level, "\(actor): \(String(forLog: line.text))", event: "turn", fields))
+        system.logLines.publish(LogLine(line.level, "\(actor): \(String(forLog: line.text))", event: "turn", fields))
     }
 }

@@ -77,10 +77,11 @@ struct DurableFront<Actor: DurableBehavior>: Behavior, Sendable {
         let refuser = ReplyRefuser(error)
         _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: refuser)
         registry.options.hooks?.observer?.callEnds(key: key, isAsk: false, failure: error)
-        local.recordDeadLetter(for: kind.text, of: Actor.Message.self, error)
         let isCast = (message as? any AnyDurableAgentCall)?.isCast == true
+        let isReported = isCast || refuser.hasFoundReply
+        local.recordDeadLetter(for: kind.text, of: Actor.Message.self, error, isReported: isReported)
         if isCast { registry.failedCasts.log(key: key, of: kind, error) }
-        return isCast || refuser.hasFoundReply
+        return isReported
     }
 
     private func makePendingCall(

@@ -77,8 +77,9 @@ struct PendingCall: Sendable {
         }
         for reply in replies { reply.fail(error) }
         guard replies.isEmpty else { return }
-        local.recordDeadLetter(for: call.actor.description, of: type, error)
-        if type is any AnyDurableAgentCall.Type {
+        let isCast = type is any AnyDurableAgentCall.Type
+        local.recordDeadLetter(for: call.actor.description, of: type, error, isReported: isCast)
+        if isCast {
             registry.failedCasts.log(key: call.actor.key.text, of: call.actor.kind, error)
         }
     }

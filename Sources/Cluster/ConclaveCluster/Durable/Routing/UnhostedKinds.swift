@@ -25,7 +25,7 @@ struct UnhostedKinds {
             guard now >= since + local.times.shortWait, warnings.allows(kind, at: now) else { continue }
             let text = "messages for the kind \(kind) wait, because no server hosts it. Call ActorCluster.host for it"
             let hint = ". On a slow disk, such a call takes several syncs to have an effect"
-            local.log(.warning, text + hint, ["kind": kind.text], printed: true)
+            local.log(.warning, text + hint, ["kind": kind.text])
         }
     }
 }

@@ -108,7 +108,7 @@ import Testing
         if kills { actors.kill() } else { actors.stop() }
         world.settle()
         world.advance(by: .milliseconds(100))
-        #expect(lines.entries == (kills ? ["3 messages were dropped when actors ended, the first for /keyed/1"] : []))
+        #expect(lines.entries == (kills ? ["3 messages were dropped when /keyed ended, the first for /keyed/1"] : []))
         #expect(journal.entries == (kills ? ["+0"] : ["+0", "-0", "+1", "-1", "+2", "-2"]))
         await world.shutdown()
     }

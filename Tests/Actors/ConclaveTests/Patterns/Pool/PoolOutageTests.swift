@@ -22,10 +22,9 @@ import Testing
 
     init() throws { submitter = try world.system.spawn { [results] in Puppet(results) } }
 
-    private func makePool(workers: Int, retries: Int = 0, waits: Bool = false) throws -> WorkerPool<AsyncGate?, Int> {
+    private func makePool(workers: Int, retries: Int = 0) throws -> WorkerPool<AsyncGate?, Int> {
         var options = PoolOptions(retries: retries, intensity: RestartIntensity(5, per: .seconds(100)))
         options.jobTimeLimit = .seconds(1)
-        options.waitsForWorkers = waits
         return try WorkerPool(workers: workers, in: world.system, options: options) { [isDown, refusals] in
             guard isDown.entries.last == true else { return Client() }
             refusals.up()
@@ -68,19 +67,15 @@ import Testing
         await finish()
     }
 
-    @Test(
-        "a pool without a running worker ends, unless it waits for workers",
-        .proves("pool-4"),
-        arguments: [false, true]
-    )
-    func noWorker(waits: Bool) async throws {
-        let pool = try makePool(workers: 1, waits: waits)
+    @Test("a pool without a running worker keeps its jobs until one starts", .proves("pool-4"))
+    func noWorker() async throws {
+        let pool = try makePool(workers: 1)
         loseWorker(of: pool)
         submit(nil, to: pool)
-        #expect(results.entries.dropFirst() == (waits ? [] : ["noProcess"]))
+        #expect(results.entries.dropFirst().isEmpty)
         isDown.note(false)
         pass(seconds: 1)
-        #expect(results.entries.dropFirst() == [waits ? "1" : "noProcess"])
+        #expect(results.entries.dropFirst() == ["1"])
         await finish()
     }
 
@@ -100,10 +95,10 @@ import Testing
         await finish()
     }
 
-    @Test("a failed first start is thrown, even if the pool waits for workers", .proves("start-1"))
+    @Test("a failed first start is thrown", .proves("start-1"))
     func firstStart() async throws {
         isDown.note(true)
-        #expect(throws: Planned.self) { try makePool(workers: 2, waits: true) }
+        #expect(throws: Planned.self) { try makePool(workers: 2) }
         pass(seconds: 1)
         #expect(refusals.value == 1)
         await finish()

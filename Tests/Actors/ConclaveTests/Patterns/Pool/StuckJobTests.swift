@@ -68,7 +68,9 @@ import Testing
     private let warnings = Journal<String>()
     private let cancellations = Counter()
     private let overLimit = "the job failed: the time limit of 10.0 seconds was exceeded"
-    private let timedOut = "\(AskError.timeout)"
+    private let timedOut =
+        "the actor did not reply in time "
+        + "(asked /jobs with a message of type Conclave.PoolMessage and a timeout of 5.0 seconds)"
 
     private func makePool(
         workers: Int = 1,

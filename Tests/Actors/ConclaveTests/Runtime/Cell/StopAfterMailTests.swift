@@ -142,7 +142,7 @@ import Testing
         }
         parent.act { $0.stop() }
         world.settle()
-        #expect(lines.entries == ["a message for /parent/child was dropped when actors ended"])
+        #expect(lines.count == 1 && lines.entries[0].hasPrefix("a message for /parent/child was dropped because"))
         await world.shutdown()
     }
 
@@ -202,7 +202,7 @@ import Testing
         }
         parent.stop()
         world.settle()
-        #expect(lines.entries == ["2 messages were dropped when actors ended, the first for /parent/b"])
+        #expect(lines.entries == ["2 messages were dropped when /parent ended, the first for /parent/b"])
         await world.shutdown()
     }
 
@@ -220,8 +220,8 @@ import Testing
         for parent in [try parent("a", dropping: 2), try parent("b", dropping: 3)] { parent.stop() }
         world.settle()
         let expected = [
-            "2 messages were dropped when actors ended, the first for /a/child",
-            "3 messages were dropped when actors ended, the first for /b/child",
+            "2 messages were dropped when /a ended, the first for /a/child",
+            "3 messages were dropped when /b ended, the first for /b/child",
         ]
         #expect(lines.entries == expected)
         await world.shutdown()

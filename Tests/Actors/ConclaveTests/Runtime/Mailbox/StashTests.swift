@@ -96,19 +96,20 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a send beyond the stash's limit is a dead letter, and the actor continues", .proves("timer-5"))
-    func bounded() async throws {
-        let (world, journal, actor) = try gate(.permanent, limit: 2)
-        for number in 1...100 { actor.send(.word("\(number)")) }
-        actor.send(.open)
+    @Test("the stash has no limit by default", .proves("timer-5"))
+    func unlimited() async throws {
+        let world = SteppedWorld()
+        let journal = Journal<String>()
+        try world.system.spawn { Puppet(journal) }.act { context in
+            for number in 0..<5000 { try context.stash(.note("\(number)")) }
+            context.unstash()
+        }
         world.settle()
-        #expect(journal.entries == ["1", "2"])
-        #expect(world.system.deadLetterCount == 98)
-        #expect(world.system.counts.failures == 0)
+        #expect(journal.entries == (0..<5000).map { "\($0)" })
         await world.shutdown()
     }
 
-    @Test("an ask beyond the stash's limit fails with mailboxFull", .proves("timer-5", "ask-8"))
+    @Test("a message beyond the stash's limit fails the actor, and its ask", .proves("timer-5", "restart-1"))
     func refusedAsk() async throws {
         struct Plain: Behavior {
             func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) throws {
@@ -121,19 +122,17 @@ import Testing
                 try context.stash(reply, limit: 0)
             }
         }
-        let system = ActorSystem("stash")
+        let system = ActorSystem("stash", failureOutput: .none)
         for actor in [try system.spawn { Plain() }, try system.spawn { Awaiting() }] {
-            for _ in 0..<2 {
-                #expect(await askFailure { try await actor.ask(timeout: .seconds(45)) { $0 } } == "mailboxFull")
-            }
+            let failure = await askFailure { try await actor.ask(timeout: .seconds(45)) { $0 } }
+            #expect(failure == "stopped(failed(\(StashFull(limit: 0))))")
         }
         await system.shutdown()
     }
 
-    @Test("a handler can catch StashFull, and fails by one that is not its own", .proves("timer-5"))
+    @Test("a handler can catch StashFull", .proves("timer-5"))
     func caught() async throws {
         let world = SteppedWorld()
-        let journal = Journal<String>()
         let errors = Journal<StashFull>()
         try world.system.spawn { Puppet() }.act { context in
             do throws(StashFull) { try context.stash(.note("excess"), limit: 0) } catch { errors.note(error) }
@@ -141,11 +140,7 @@ import Testing
         world.settle()
         #expect(errors.entries == [StashFull(limit: 0)])
         #expect(world.system.deadLetterCount == 0)
-        try world.system.spawn { Puppet(stopping: { reason, _ in journal.note("\(reason)") }) }.act { _ in
-            throw errors.entries[0]
-        }
-        world.settle()
-        #expect(journal.entries == ["failed(\(StashFull(limit: 0)))"])
+        #expect(world.system.counts.failures == 0)
         await world.shutdown()
     }
 

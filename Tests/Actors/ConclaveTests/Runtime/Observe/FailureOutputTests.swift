@@ -65,7 +65,8 @@ import Testing
                     failureOutput: .standardError
                 )
                 try system.spawn("parent") { Puppet() }.act { context in
-                    let child = try context.spawn("child", options: .cancelling) { Puppet() }
+                    let child = try context.spawn("child") { Puppet() }
+                    child.act { _ in throw Planned() }
                     for _ in 0..<3 { child.send(.note("lost")) }
                     context.stop()
                 }
@@ -73,14 +74,14 @@ import Testing
                 Self.waitForOutput()
             }
             let lines = String(decoding: try #require(printed).standardErrorContent, as: UTF8.self)
-            #expect(lines.contains("shop: 3 messages were dropped when /parent stopped, the first for /parent/child"))
+            #expect(lines.contains("shop: 3 messages were dropped when /parent ended, the first for /parent/child"))
         }
 
         @Test("a flood of warnings hides no error of any module", .proves("observe-11"))
         func warnings() async throws {
             let printed = try await #require(processExitsWith: .success, observing: [\.standardErrorContent]) {
                 let system = ActorSystem("shop")
-                for _ in 0..<1000 { system.publishAndPrint(LogLine(.warning, "slow", event: "cluster")) }
+                for _ in 0..<1000 { system.logLines.publish(LogLine(.warning, "slow", event: "cluster")) }
                 system.logLines.publish(LogLine(.error, "bro\u{1B}ken", event: "raft"))
                 system.logLines.publish(LogLine(.info, "elected", event: "raft"))
                 Self.waitForOutput()
