@@ -121,12 +121,12 @@ extension SystemEvent {
     /// - Parameter peer: the other side's address, if the event is about the actor of a connection.
     func text(peer: String?) -> String {
         guard let peer, case .actorFailed(let path, let error) = self else { return description }
-        return "\(path), connected to \(peer), failed: \(error)"
+        return "\(path) (peer \(peer)) failed: \(error)"
     }
 
     func line(peer: String? = nil) -> LogLine {
         var (event, fields) = facts
-        fields["address"] = peer
+        fields["peer"] = peer
         return LogLine(level, text(peer: peer), event: event, fields)
     }
 

@@ -67,15 +67,17 @@ extension ActorSystem {
         publish(.deadLetter(letter()))
     }
 
-    /// - Parameter isThrown: whether the error is also thrown to a caller. A thrown error is not printed.
-    func publishFailure(of cell: ActorCell, _ error: any Error, isThrown: Bool = false) {
+    /// - Parameters:
+    ///   - isThrown: whether the error is also thrown to a caller. A thrown error is not printed.
+    ///   - peer: see `ActorCell.peer`.
+    func publishFailure(of cell: ActorCell, _ error: any Error, isThrown: Bool = false, peer: String? = nil) {
         counters.withLock { $0.failures += 1 }
         recorder.addFailure()
         recorder.recordEnd(of: cell, "\(error)")
         if isThrown {
-            publish(.actorFailed(path: cell.path, error: error), peer: cell.peer)
+            publish(.actorFailed(path: cell.path, error: error), peer: peer)
         } else {
-            publishAndPrint(.actorFailed(path: cell.path, error: error), peer: cell.peer)
+            publishAndPrint(.actorFailed(path: cell.path, error: error), peer: peer)
         }
     }
 

@@ -30,7 +30,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         call { cell in
             resumeIdleTimer()
             if decision == .resume {
-                cell.system.publishFailure(of: cell, error)
+                cell.system.publishFailure(of: cell, error, peer: cell.peer)
             } else {
                 cell.requestEnd(.failed(error))
             }
