@@ -126,8 +126,8 @@ extension Loopback {
                 resources.append(await actor.inspect { $0.resource })
             }
             await system.shutdown()
-            #expect(resources.allSatisfy { $0.peerDescription?.hasPrefix("127.0.0.1:") == true })
-            #expect(resources.count { $0.peerDescription == "\(server.address)" } == 1)
+            #expect(resources.allSatisfy { $0.peer?.description.hasPrefix("127.0.0.1:") == true })
+            #expect(resources.count { $0.peer?.description == "\(server.address)" } == 1)
         }
 
         @Test(
