@@ -16,7 +16,8 @@ struct AgentsDemo {
                 state at any moment, without a message and without waiting.
                 """
         )
-        let system = ActorSystem("agents")
+        // An action fails on purpose.
+        let system = ActorSystem("agents", failureOutput: .none)
         try await counting(demo, system)
         try await heldSends(demo, system)
         try await failing(demo, system)

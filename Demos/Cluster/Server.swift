@@ -81,7 +81,8 @@ extension Server {
         let port = try RaftPort()
         try? FileHandle.standardOutput.writeLine(port.number)
         guard let plan = try readLine().map(Plan.init(line:)) else { return }
-        let system = ActorSystem("\(id)", workers: 2)
+        // The demo kills a server on purpose.
+        let system = ActorSystem("\(id)", workers: 2, failureOutput: .none)
         let (orders, input) = AsyncStream.makeStream(of: String.self)
         let work = Task {
             try FileManager.default.createDirectory(at: plan.directory, withIntermediateDirectories: true)

@@ -34,7 +34,8 @@ struct ReplicatedAgentDemo {
 
     mutating func start(_ id: NodeID) throws {
         guard let port = ports[id] else { return }
-        let system = ActorSystem("library-\(id)")
+        // The demo stops nodes on purpose.
+        let system = ActorSystem("library-\(id)", failureOutput: .none)
         let node = try RaftNode(
             RaftNodeOptions(cluster: "library", id: id, members: Set(ports.keys)),
             machine: ReplicatedLibrary(),

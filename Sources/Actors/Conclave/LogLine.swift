@@ -160,7 +160,11 @@ extension SystemEvent {
         switch self {
         case .deadLetter, .actorStopped, .mailboxOverflowed: .debug
         case .actorRestarted, .restartDelayed: .info
-        case .workerBlocked, .restartsNearlyUsedUp: .warning
+        // Long jobs are what a pool is for, and the program cannot change the library's handlers.
+        case .workerBlocked(let worker):
+            worker.messageType == PoolWorkerMessage.self || worker.messageType is any RoutineMessage.Type
+                ? .info : .warning
+        case .restartsNearlyUsedUp: .warning
         case .actorFailed, .restartsUsedUp, .restartIntensityExceeded, .handlerOverdue: .error
         }
     }

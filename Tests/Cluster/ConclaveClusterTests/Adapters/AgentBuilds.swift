@@ -145,7 +145,7 @@ final class AgentLog: Sendable {
 
     /// The levels of the lines that contain `part`, in order.
     func levels(of part: String) -> [LogLine.Level] {
-        lines.withLock { $0 }.filter { $0.text.contains(part) }.map(\.level)
+        lines.withLock { $0 }.filter { $0.text.contains(part) && $0.fields["event"] != "messagesDropped" }.map(\.level)
     }
 }
 

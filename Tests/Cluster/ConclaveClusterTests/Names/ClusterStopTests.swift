@@ -66,7 +66,9 @@ import Testing
         let cluster = try world.cluster(world.host)
         let letters = CounterLedger()
         cluster.system.onLog { line in
-            if line.text.contains("dropped") { letters.content.withLock { $0.lines.append(line.text) } }
+            if line.text.contains("dropped") {
+                letters.content.withLock { $0.lines.append(line.fields["count"] ?? "") }
+            }
         }
         let router = try cluster.singleton("not offered", of: Int.self)
         try world.simulation.run {

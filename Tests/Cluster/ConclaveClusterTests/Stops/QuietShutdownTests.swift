@@ -43,6 +43,8 @@ import Testing
         for seed in 1...UInt64(testSize(quick: 25, full: 100)) {
             let warnings = Warnings()
             let world = try warnings.world(servers, seed: seed)
+            // A shutdown without any time may end Raft before the cluster.
+            world.simulation.allowFailures { path, _ in path == "/cluster" }
             let ledgers = try #require(world[1].ledgers)
             let system = try world.cluster(1).system
             try world.simulation.run {

@@ -56,13 +56,8 @@ extension ActorSystem {
         func letter() -> DeadLetter {
             DeadLetter(messageType: type, recipient: recipient(), sender: sender(), reason: reason)
         }
-        if logLines.isRead, let cause = reason.loss, !(type is any RoutineMessage.Type) {
-            if !endReport.isShuttingDown {
-                if !isReported { lossWarnings.add(1, cause, at: timers.now) { DroppedMail(letter()) } }
-            } else if !isReported || !endReport.isSummarized {
-                endReport.recordDropped(for: recipient())
-                reportLossAfterShutdown()
-            }
+        if !isReported, logLines.isRead, let cause = reason.loss, !(type is any RoutineMessage.Type) {
+            warnOfLoss(cause, letter)
         }
         publish(.deadLetter(letter()))
     }

@@ -26,13 +26,26 @@ extension ActorCell {
         return parent?.header.pointee.runtime is any ClientHost.Type
     }
 
-    /// Warns of a dead letter whose `SendError` does not reach the program. A shutdown has counted it already.
+    /// Warns of a dead letter whose `SendError` does not reach the program.
     func warnOfRefusal(after reason: ExitReason) {
-        let type = header.pointee.runtime.messageType
-        guard !hasLostClient(reason), !system.endReport.isShuttingDown || system.endReport.isSummarized else { return }
-        system.lossWarnings.add(1, .ended, at: now) {
-            DroppedMail(DeadLetter(messageType: type, recipient: path, sender: nil, reason: .ended(reason)))
+        guard !hasLostClient(reason) else { return }
+        system.warnOfLoss(.ended) {
+            let type = header.pointee.runtime.messageType
+            return DeadLetter(messageType: type, recipient: path, sender: nil, reason: .ended(reason))
         }
+    }
+}
+
+extension ActorSystem {
+    /// Counts a dead letter in a warning. A shutdown has one line for all.
+    func warnOfLoss(_ cause: LossWarnings.Cause, _ letter: () -> DeadLetter) {
+        guard endReport.isShuttingDown else {
+            return lossWarnings.add(1, cause, at: timers.now) { DroppedMail(letter()) }
+        }
+        endReport.recordDropped(for: letter().recipient)
+        // Too late for that line.
+        guard endReport.isSummarized, let mail = endReport.takeDropped(by: nil) else { return }
+        lossWarnings.add(mail.count, .afterShutdown, at: timers.now) { mail }
     }
 }
 

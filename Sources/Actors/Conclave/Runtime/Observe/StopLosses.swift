@@ -43,8 +43,7 @@ extension ActorCell {
         guard life.isPastMail, let sideTable, case let count = sideTable.stash.count + sideTable.unstashed.count,
             count > 0, !takesRoutineMessages, !isKilledByChoice
         else { return }
-        if system.endReport.isShuttingDown { return system.recordLoss(messages: count, of: path) }
-        system.endReport.recordDropped(0, for: path, by: self)
+        if system.endReport.isShuttingDown { system.recordLoss(messages: count, of: path) }
     }
 
     /// A cancelled handler has thrown, so the shutdown's line counts its message as dropped.
