@@ -42,6 +42,20 @@ extension Loopback {
             await server.system.shutdown()
         }
 
+        @Test("an actor whose one send exceeds the output limit still takes a larger upload")
+        func uploadAfterLargeSend() async throws {
+            let server = try HookServer(limitBytes: 1 << 20)
+            let (client, actor) = try await server.connect()
+            client.socket.shrinkBuffers()
+            await actor.inspect { connection in
+                connection.socket?.shrinkBuffers()
+                try connection.send(filler(4 << 20))
+            }
+            #expect(client.write(4 << 20) == 4 << 20)
+            #expect(client.read(4 << 20) == 4 << 20)
+            await server.system.shutdown()
+        }
+
         @Test("a client that never reads occupies far less than the output limit", arguments: Watcher.allCases)
         func readAhead(watcher: Watcher) async throws {
             let server = try HookServer(echo, watcher)

@@ -100,7 +100,8 @@ struct InputQueue: Sendable {
         hasBacklog = isHeld || (hasBacklog && !isEmpty)
         if case .overflowing = state { return }
         if isHeld, count >= readAheadBytes {
-            let roomBytes = max(0, limitBytes - unsentBytes)
+            // One large send can leave no room. Without any input, two such senders would wait for each other.
+            let roomBytes = limitBytes - unsentBytes >= 8 ? limitBytes - unsentBytes : limitBytes
             state = .overflowing(answerLimitBytes: answerBytes + min(roomBytes, readAheadBytes) / 8)
         }
     }
