@@ -22,6 +22,7 @@ package struct Errno: Error, Hashable, CustomStringConvertible {
     package static var brokenPipe: Errno { Errno(EPIPE) }
     package static var connectionAborted: Errno { Errno(ECONNABORTED) }
     package static var connectionRefused: Errno { Errno(ECONNREFUSED) }
+    package static var connectionReset: Errno { Errno(ECONNRESET) }
     package static var directoryNotEmpty: Errno { Errno(ENOTEMPTY) }
     package static var fileExists: Errno { Errno(EEXIST) }
     package static var ioError: Errno { Errno(EIO) }

@@ -115,6 +115,7 @@ extension ConnectionBehavior {
         let limits = ConnectionLimits(outputBytes: outputLimitBytes)
         return try makeConnection { owner in
             let events = try events ?? owner.system.socketEvents()
+            let resolver: any Resolver = events as? any SimulatedKernel ?? resolver
             let dialer = Dialer(to: host, timeout: timeout, resolver: resolver, limits, events, owner)
             return ConnectionDriver(dialer, limits, events, owner)
         }

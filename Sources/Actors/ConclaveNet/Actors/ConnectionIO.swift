@@ -59,7 +59,7 @@ package final class ConnectionIO {
     @exclusivity(unchecked) package private(set) var isPaused = false
 
     private let stream: any ByteStream
-    /// Nil in a simulation.
+    /// Nil if the stream is no `Socket`.
     package var socket: Socket? { stream as? Socket }
     @exclusivity(unchecked) private var watch: (any SocketWatch)?
     /// The address being connected to. Nil once connected.
@@ -97,7 +97,12 @@ package final class ConnectionIO {
         events: any SocketEvents,
         notify: @escaping @Sendable () -> Void
     ) throws(SocketError) {
-        let socket = try Socket.connect(to: address)
+        let socket: Socket
+        if let kernel = events as? any SimulatedKernel {
+            socket = kernel.connect(to: address)
+        } else {
+            socket = try Socket.connect(to: address)
+        }
         stream = socket
         self.limits = limits
         outgoing = SendBuffer(limitBytes: limits.sendBytes)
@@ -130,7 +135,7 @@ package final class ConnectionIO {
     /// Like `close`, but the other side gets an error instead of the end of the stream.
     func reset() {
         // The option fails only if the connection is already lost.
-        guard let watch, (try? socket?.descriptor.set(.resetOnClose)) != nil else { return close() }
+        guard let watch, (try? socket?.set(.resetOnClose)) != nil else { return close() }
         self.watch = nil
         watch.cancel()
     }

@@ -11,8 +11,8 @@ package enum SocketUrgency: Sendable {
 extension ActorSystem {
     /// The watcher for sockets whose owners are actors of this system. Lives as long as the system.
     ///
-    /// On Linux, the system's own workers wait for the sockets. Dispatch watches the sockets on other platforms, and
-    /// in simulated systems.
+    /// On Linux, the system's own workers wait for the sockets. Dispatch watches the sockets on other platforms.
+    /// A simulated system has its machine's kernel.
     package func socketEvents(_ urgency: SocketUrgency = .ordinary) throws(SocketError) -> any SocketEvents {
         do throws(Errno) {
             if Platform.hasEpoll, let poller = try poller({ () throws(Errno) in try EpollPoller() }) {
@@ -21,6 +21,6 @@ extension ActorSystem {
         } catch {
             throw SocketError(.watch, error)
         }
-        return DispatchSocketEvents.shared
+        return simulatedKernel ?? DispatchSocketEvents.shared
     }
 }

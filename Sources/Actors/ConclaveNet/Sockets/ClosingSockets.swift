@@ -23,6 +23,7 @@ final class ClosingSockets: @unchecked Sendable {
     final class Group: Sendable {
         /// Relaxed: the listener needs no exact number.
         fileprivate let excess = Atomic(0)
+        fileprivate let simulated = Mutex<[any SimulatedSocket]>([])
 
         /// The sockets above the limit. They count as connections of the listener, which thus limits them.
         var excessCount: Int { excess.load(ordering: .relaxed) }
@@ -57,7 +58,11 @@ final class ClosingSockets: @unchecked Sendable {
     ///
     /// - Parameter isPromised: keeps the socket even above the limit, where any other is closed at once.
     func add(_ socket: Socket, to group: Group? = nil, isPromised: Bool = false) {
-        socket.descriptor.shutDownOutput()
+        if let simulated = socket.simulated {
+            group?.simulated.withLock { $0 = $0.filter { $0.unacknowledgedBytes > 0 } + [simulated] }
+            return simulated.linger()
+        }
+        socket.shutDownOutput()
         guard Self.discardInput(of: socket) else { return }
         queue.async { [self] in
             lastNumber += 1
@@ -80,7 +85,9 @@ final class ClosingSockets: @unchecked Sendable {
 
     /// Includes all earlier calls of `add`. No work on the queue blocks.
     func unacknowledgedBytes(of group: Group) -> Int {
-        queue.sync {
+        let simulated = group.simulated.withLock { $0 }
+        guard simulated.isEmpty else { return simulated.reduce(0) { $0 + $1.unacknowledgedBytes } }
+        return queue.sync {
             closing.values.reduce(0) { $0 + ($1.group === group ? $1.socket.descriptor.unacknowledgedBytes : 0) }
         }
     }

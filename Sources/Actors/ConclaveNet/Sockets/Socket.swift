@@ -17,6 +17,8 @@ package enum Transfer: Equatable, Sendable {
 public final class Socket: Sendable {
     /// Closed only in `deinit`, so that no owner uses the number after the kernel has reassigned it.
     package let descriptor: FileDescriptor
+    /// If set, it gets all calls, and `descriptor` is invalid.
+    package let simulated: (any SimulatedSocket)?
     /// Relaxed: it is set before another thread knows the socket.
     private let isListening = Atomic(false)
     private let closing = Mutex<AsyncStream<Never>.Continuation?>(nil)
@@ -24,12 +26,18 @@ public final class Socket: Sendable {
     /// Also takes an epoll set or an event counter, which can be watched like a socket.
     package init(adopting descriptor: FileDescriptor) {
         self.descriptor = descriptor
+        simulated = nil
+    }
+
+    package init(simulated: any SimulatedSocket) {
+        descriptor = FileDescriptor(-1)
+        self.simulated = simulated
     }
 
     deinit {
         // Frees the port on Linux even if a child process has a duplicate of the descriptor.
         if isListening.load(ordering: .relaxed) { shutdown() }
-        descriptor.close()
+        if let simulated { simulated.close() } else { descriptor.close() }
         closing.withLock { $0?.finish() }
     }
 
@@ -41,7 +49,12 @@ public final class Socket: Sendable {
     }
 
     /// Ends the connection in both directions. The descriptor stays open.
-    package func shutdown() { descriptor.shutDownBothDirections() }
+    package func shutdown() { if let simulated { simulated.shutdown() } else { descriptor.shutDownBothDirections() } }
+
+    /// Sends the end of the stream after the output that the kernel holds.
+    package func shutDownOutput() {
+        if let simulated { simulated.shutDownOutput() } else { descriptor.shutDownOutput() }
+    }
 }
 
 // MARK: - Listening
@@ -57,7 +70,8 @@ extension Socket {
 
     /// Opens a socket that listens on `address`.
     ///
-    /// ``Listener`` has an example.
+    /// ``Listener`` has an example. The socket is always real. If the program also runs in a simulation, call `listen`
+    /// of `ActorSystem` instead.
     ///
     /// - Parameters:
     ///   - address: the local address. With port 0, the kernel chooses a port: see ``localAddress``.
@@ -92,6 +106,7 @@ extension Socket {
 
     /// Accepts one waiting connection. Skips connections that were lost while they waited.
     package func accept() -> Acceptance {
+        if let simulated { return simulated.accept().map(Acceptance.accepted) ?? .wouldBlock }
         while true {
             let socket: Socket
             do { socket = Socket(adopting: try descriptor.acceptConnection()) } catch {
@@ -125,7 +140,7 @@ extension Socket {
     /// A socket that has connected to itself counts as refused. TCP allows a self-connection if no server listens on
     /// the port. Keeping that connection would stop the server from binding the port.
     package func finishConnecting(to address: SocketAddress) throws(SocketError) {
-        do { try descriptor.finishConnecting() } catch { throw SocketError(.connect, error, address) }
+        if let error = takeError() { throw SocketError(.connect, error, address) }
         guard let remote = remoteAddress else { throw SocketError(.connect, .notConnected, address) }
         guard remote != localAddress else { throw SocketError(.connect, .connectionRefused, address) }
     }
@@ -137,6 +152,7 @@ extension Socket {
     /// Reads what has arrived, at most the buffer's size. The buffer must not be empty.
     package func receive(into buffer: UnsafeMutableRawBufferPointer) -> Transfer {
         assert(!buffer.isEmpty, "an empty buffer cannot tell the end of the stream from nothing read")
+        if let simulated { return simulated.receive(into: buffer) }
         do {
             let count = try descriptor.receive(into: buffer)
             return count > 0 ? .bytes(count) : .endOfStream
@@ -147,31 +163,45 @@ extension Socket {
 
     /// Passes as many bytes to the kernel as it takes now. The buffer must not be empty.
     package func send(_ bytes: UnsafeRawBufferPointer) -> Transfer {
+        if let simulated { return simulated.send(bytes) }
         do { return .bytes(try descriptor.send(bytes)) } catch {
             return error == .wouldBlock ? .wouldBlock : .failed(SocketError(.send, error))
         }
     }
 
     /// Returns and clears the error that the next read or write would get.
-    func takeFailure() -> SocketError? {
+    func takeFailure() -> SocketError? { takeError().map { SocketError(.receive, $0) } }
+
+    private func takeError() -> Errno? {
+        if let simulated { return simulated.takeError() }
         // The kernel keeps one error for each socket, whether it is connecting or connected.
-        do { try descriptor.finishConnecting() } catch { return SocketError(.receive, error) }
+        do { try descriptor.finishConnecting() } catch { return error }
         return nil
     }
 
-    var hasUnacknowledgedOutput: Bool { descriptor.hasUnacknowledgedOutput }
+    var hasUnacknowledgedOutput: Bool {
+        simulated.map { $0.unacknowledgedBytes > 0 } ?? descriptor.hasUnacknowledgedOutput
+    }
+
+    var unacknowledgedBytes: Int { simulated?.unacknowledgedBytes ?? descriptor.unacknowledgedBytes }
 
     /// The output that the kernel holds. It holds none after the connection is lost, although it still reports some.
-    package var queuedBytes: Int { remoteAddress == nil ? 0 : descriptor.unacknowledgedBytes }
+    package var queuedBytes: Int { remoteAddress == nil ? 0 : unacknowledgedBytes }
 }
 
 // MARK: - Addresses and options
 
 extension Socket {
     /// The local address, including any port that the kernel chose, or nil after the connection is lost.
-    public var localAddress: SocketAddress? { try? SocketAddress(kernel: descriptor.localAddress()) }
+    public var localAddress: SocketAddress? {
+        if let simulated { return simulated.localAddress }
+        return try? SocketAddress(kernel: descriptor.localAddress())
+    }
 
-    package var remoteAddress: SocketAddress? { try? SocketAddress(kernel: descriptor.remoteAddress()) }
+    package var remoteAddress: SocketAddress? {
+        if let simulated { return simulated.remoteAddress }
+        return try? SocketAddress(kernel: descriptor.remoteAddress())
+    }
 
     /// TCP keepalive settings.
     package struct Probing: Hashable, Sendable {
@@ -206,7 +236,7 @@ extension Socket {
     package func lockReceiveBuffer(_ isLocked: Bool) throws(SocketError) { try set(.receiveBufferLock(isLocked)) }
 
     /// The input that the kernel holds.
-    package var unreadBytes: Int { descriptor.unreadBytes }
+    package var unreadBytes: Int { simulated?.unreadBytes ?? descriptor.unreadBytes }
 
     private static func open(_ address: SocketAddress) throws(SocketError) -> Socket {
         do { return Socket(adopting: try .openSocket(for: address.kernel)) } catch {
@@ -214,7 +244,8 @@ extension Socket {
         }
     }
 
-    private func set(_ option: SocketOption) throws(SocketError) {
+    func set(_ option: SocketOption) throws(SocketError) {
+        if let simulated { return simulated.set(option) }
         do { try descriptor.set(option) } catch { throw SocketError(.configure, error) }
     }
 }
