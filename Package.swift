@@ -150,8 +150,8 @@ let package = Package(
         .target(
             name: "ConclaveActorSimulation",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveCollections", "ConclaveFaultSites", "ConclaveSeededRandom",
-                "ConclaveSimulationPlatform", "ConclaveSystem", "ConclaveText",
+                "Conclave", "ConclaveBytes", "ConclaveCollections", "ConclaveFaultSites", "ConclaveNet",
+                "ConclaveSeededRandom", "ConclaveSimulationPlatform", "ConclaveSystem", "ConclaveText",
             ],
             path: "Sources/Faults/ConclaveActorSimulation"
         ),
@@ -448,7 +448,10 @@ let package = Package(
         ),
         .testTarget(
             name: "ConclaveNetTests",
-            dependencies: ["Conclave", "ConclaveNet", "ConclaveSystem", "ConclaveTestSupport", "SocketTestSupport"],
+            dependencies: [
+                "Conclave", "ConclaveActorSimulation", "ConclaveNet", "ConclaveSystem", "ConclaveTestSupport",
+                "SocketTestSupport",
+            ],
             path: "Tests/Actors/ConclaveNetTests"
         ),
         .testTarget(

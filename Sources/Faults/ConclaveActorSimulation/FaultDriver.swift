@@ -129,6 +129,14 @@ package struct FaultDriver: Sendable {
         }
     }
 
+    /// Causes a surprise that `causesSurprise` has told, and adds no further line to the story.
+    func causeSilently(_ change: () throws -> Void) {
+        tell {
+            try change()
+            return nil
+        }
+    }
+
     @discardableResult
     private func begin(_ fault: PlannedFault) -> InjectedFault.Repair? {
         guard fault.isRepair || admits(fault) else { return nil }

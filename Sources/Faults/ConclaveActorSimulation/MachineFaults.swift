@@ -41,9 +41,13 @@ extension SimulatedMachine {
     /// The machine pauses, its disk is slow or hangs, its clock drifts, and it crashes. After a crash it restarts at
     /// once, so ``system`` stays valid, but references to its earlier actors do not.
     ///
+    /// Its connections are reset, half-closed, stalled and cut. A cut connection lasts until keepalive ends it.
+    ///
     /// `Simulation.explore` removes the faults that a failure does not need, and reports the others.
     public func injectFaults(for duration: Duration) {
-        FaultDriver(in: world, for: duration).start(MachineFaults(of: self, for: duration))
+        let driver = FaultDriver(in: world, for: duration)
+        driver.start(MachineFaults(of: self, for: duration))
+        injectConnectionFaults(with: driver, for: duration) { [weak self] in try self?.restart() }
     }
 
     /// The drift of the machine's clock, in parts per million.

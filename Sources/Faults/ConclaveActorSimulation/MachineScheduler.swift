@@ -1,13 +1,16 @@
 internal import Conclave
+internal import ConclaveNet
 internal import Synchronization
 
-final class MachineScheduler: Scheduler {
+final class MachineScheduler: Scheduler, SimulatedScheduler {
     let machine: Int
+    let kernel: any SimulatedKernel
     private let world: SimulatedWorld
 
     init(machine: Int, _ world: SimulatedWorld) {
         self.machine = machine
         self.world = world
+        kernel = MachineKernel(machine: machine, world)
     }
 
     func schedule(_ cell: RunnableCell) { schedule(cell, usesDisk: false) }

@@ -5,6 +5,11 @@ extension Simulation: CustomReflectable {
     public var customMirror: Mirror { Mirror(self, children: [:]) }
 }
 
+extension SimulatedClient: CustomReflectable {
+    /// Shows no state.
+    public var customMirror: Mirror { Mirror(self, children: [:]) }
+}
+
 extension SimulatedMachine: CustomReflectable {
     /// Shows no state.
     public var customMirror: Mirror { Mirror(self, children: [:]) }

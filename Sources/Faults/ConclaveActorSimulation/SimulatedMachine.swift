@@ -65,7 +65,7 @@ public final class SimulatedMachine: Sendable {
         try world.onHomeThread { try boot(self) }
     }
 
-    /// Crashes the machine. Its actors and their messages are lost, and no `stopping` hook runs.
+    /// Crashes the machine. Its actors, their messages and its connections are lost, and no `stopping` hook runs.
     ///
     /// ```swift
     /// bank.crash()
@@ -78,6 +78,7 @@ public final class SimulatedMachine: Sendable {
         world.record(.crash, machine: number, "")
         if world.isExplored, let work = time.server?.work { world.locked { $0.explored?.coverage.add(work) } }
         world.onHomeThread {
+            kernel?.crash()
             system.kill()
             world.drain(number)
             system.releaseTimers()

@@ -16,8 +16,8 @@ internal import Synchronization
 /// ```
 ///
 /// The same seed gives the same steps and the same `signature`, if actors depend on nothing but their messages. Using a
-/// `Task`, a dispatch queue, a socket or a thread fails the run when it is noticed. Real clocks and random numbers are
-/// only noticed by `twice(seed:_:)`.
+/// `Task`, a dispatch queue, a real socket or a thread fails the run when it is noticed. Real clocks and random numbers
+/// are only noticed by `twice(seed:_:)`.
 ///
 /// As in `explore`, the run fails if an actor fails, unless ``allowFailures(where:)`` allows that. It also fails if a
 /// durable actor's message is set aside when `run`, `advance` or a similar call returns. End a test with ``settle()``,

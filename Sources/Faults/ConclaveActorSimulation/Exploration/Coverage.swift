@@ -12,6 +12,8 @@ package struct Coverage: CustomStringConvertible {
     package var faults: [String: Int] = [:]
     /// The faults that were aimed at the user's work, by kind.
     package var surprises: [String: Int] = [:]
+    /// The connections that have opened.
+    package var connections = 0
     package var turns = 0
     package var attempts = 0
     /// For each condition of `sometimes`, the number of runs in which it has held.
@@ -27,6 +29,7 @@ package struct Coverage: CustomStringConvertible {
 
     mutating func add(run: Coverage) {
         runs += 1
+        connections += run.connections
         add((run.turns, run.attempts))
         faults.merge(run.faults, uniquingKeysWith: +)
         surprises.merge(run.surprises, uniquingKeysWith: +)
@@ -42,7 +45,10 @@ package struct Coverage: CustomStringConvertible {
             "runs: \(runs), with the seeds \(seeds.first) to \(seeds.last)",
             "random faults: " + list(faults),
         ]
-        if turns > 0 || attempts > 0 || !surprises.isEmpty {
+        if connections > 0 { parts.append("connections: \(connections)") }
+        if connections > 0, turns + attempts == 0 {
+            parts.append("surprises: " + list(surprises))
+        } else if turns > 0 || attempts > 0 || !surprises.isEmpty {
             parts += ["surprises: " + list(surprises), "durable turns: \(turns)", "attempts of jobs: \(attempts)"]
         }
         parts += reached.sorted { $0.key < $1.key }.map { "runs in which \($0.key.debugDescription): \($0.value)" }

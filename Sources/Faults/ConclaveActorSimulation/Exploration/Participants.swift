@@ -1,5 +1,6 @@
 internal import Conclave
 import ConclaveBytes
+internal import ConclaveNet
 
 /// An actor or a task of an explored run.
 struct Participant: Sendable {
@@ -41,6 +42,11 @@ struct Participant: Sendable {
     var hasClusterPath: Bool { name.hasPrefix("/cluster/steward/") }
 }
 
+/// The one actor of `ConclaveNet` that a program without a cluster starts.
+private protocol AnyListener {}
+
+extension Listener: AnyListener {}
+
 /// Numbers the actors and tasks of a run in the order in which they appear.
 struct Participants {
     /// The test itself, outside of `Simulation.run`.
@@ -65,6 +71,7 @@ struct Participants {
     }
 
     static func role(of behavior: Any.Type) -> Participant.Role {
+        if behavior is any AnyListener.Type { return .library }
         let module = String(reflecting: behavior).prefix { $0 != "." }
         return module == "Conclave" ? .library : clusterModules.contains(module) ? .cluster : .user
     }

@@ -174,7 +174,7 @@ extension SimulatedWorld {
     }
 
     /// Adds a line about the running participant.
-    private func addEvent(isRoutine: Bool = false, _ text: () -> String) {
+    func addEvent(isRoutine: Bool = false, _ text: () -> String) {
         guard let participant = source(), locked({ $0.belongsToUser(participant) && $0.recordsStory }) else { return }
         let text = text()
         locked { $0.addToStory(.event(of: participant), text, isRoutine: isRoutine) }
