@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveActorSimulation
 import ConclaveTestSupport
 import Testing
 
@@ -82,8 +83,21 @@ extension Loopback {
         func works(_ row: TableRow) async throws {
             let site = TableSite()
             await #expect(throws: Never.self) { try await row.run(site) }
-            site.clock.resume()
+            site.resumeClock()
             await site.system.shutdown(within: .zero)
+        }
+
+        @Test("each server works in the same way on simulated connections", .timeLimit(.minutes(10)), arguments: rows)
+        func worksInSimulation(_ row: TableRow) throws {
+            // The rows poll their actors, so chunks must arrive although actors are ready.
+            var configuration = Simulation.Configuration()
+            configuration.earlyAlarmsPerMille = 200
+            configuration.earlyAlarmWindow = .milliseconds(5)
+            for seed in testSeeds(count: testSize(quick: 1, full: 3)) {
+                let simulation = Simulation(seed: seed, configuration)
+                let site = try TableSite(in: simulation)
+                #expect(throws: Never.self, "seed \(seed)") { try simulation.run { try await row.run(site) } }
+            }
         }
     }
 }

@@ -62,9 +62,9 @@ extension TableRow {
             }
             for _ in 0..<30 {
                 let client = try await server.connect().client
-                if talks { client.write(6) }
+                if talks { await client.write(6) }
                 client.closeOutput()
-                #expect(client.untilClosed() == [0])
+                #expect(await client.untilClosed() == [0])
             }
         }
     }
@@ -107,19 +107,19 @@ extension TableRow {
             }
             let clients = try await server.connect(6).map(\.client)
             try await queue.waitForTakers(6)
-            if consumer == .greets { for client in clients { client.write(6) } }
+            if consumer == .greets { for client in clients { await client.write(6) } }
             if consumer != .silent, consumer != .greets {
                 for _ in clients { queue.send(.put(first)) }
-                for client in clients { #expect(client.read(1) == 1) }
-                for client in clients { client.write(1) }
+                for client in clients { #expect(await client.read(1) == 1) }
+                for client in clients { await client.write(1) }
             }
             for client in clients[1...] {
                 client.closeOutput()
-                #expect(client.untilClosed() == [])
+                #expect(await client.untilClosed() == [])
             }
             try await queue.waitForTakers(1)
             for job: UInt8 in 1...10 { queue.send(.put(job)) }
-            #expect(clients[0].read(10) == 10)
+            #expect(await clients[0].read(10) == 10)
         }
     }
 
@@ -162,15 +162,15 @@ extension TableRow {
             }
             let peer = try await server.connect()
             try await database.waitForTakers(1)
-            if !reports { peer.client.write(10) }
+            if !reports { await peer.client.write(10) }
             if session == .endsLate {
-                while await peer.actor.inspect({ $0.socket?.unreadBytes }) != 0 {}
+                await site.waitForRead(of: peer)
                 database.send(.put(0))
                 try await database.waitForTakers(1)
             }
             await site.closeOutput(of: peer)
             for _ in 0..<11 { database.send(.put(0)) }
-            #expect(peer.client.untilClosed()?.count == (reports ? 1 : session == .greets ? 11 : 10))
+            #expect(await peer.client.untilClosed()?.count == (reports ? 1 : session == .greets ? 11 : 10))
         }
     }
 }

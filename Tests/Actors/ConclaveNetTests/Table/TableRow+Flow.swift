@@ -1,5 +1,4 @@
 import Conclave
-import Foundation
 import SocketTestSupport
 import Synchronization
 import Testing
@@ -72,12 +71,12 @@ extension TableRow {
             var read = 0
             var reads = false
             while read < factor * (megabytes << 20) {
-                let written = client.write(min(chunkBytes, unwritten), timeout: reads ? .zero : stall)
+                let written = await client.write(min(chunkBytes, unwritten), timeout: reads ? .zero : stall)
                 unwritten -= written
                 reads = reads || written == 0
                 let answered = try await worker.ask { .step($0) }
                 let wanted = reads ? min(chunkBytes, answered - read) : 0
-                try #require(client.read(wanted) == wanted)
+                try #require(await client.read(wanted) == wanted)
                 read += wanted
             }
         }
@@ -95,10 +94,10 @@ extension TableRow {
             }
             let (client, actor) = try await server.connect()
             for _ in 0..<(12 << 20) / pieceBytes {
-                try #require(client.write(pieceBytes) == pieceBytes)
-                while await actor.inspect({ $0.socket?.unreadBytes }) != 0 {}
+                try #require(await client.write(pieceBytes) == pieceBytes)
+                await site.waitForRead(of: (client, actor))
             }
-            try #require(client.read(8 << 20) == 8 << 20)
+            try #require(await client.read(8 << 20) == 8 << 20)
             // The connection is much faster than the worker.
             for _ in 0..<5000 { await actor.inspect { _ in } }
             var answered = 0
@@ -109,10 +108,11 @@ extension TableRow {
                 let isSent = await actor.inspect { (try? $0.send(filler(2 * count))) != nil }
                 try #require(isSent)
                 answered += 2 * count
-                site.clock.advance(by: .microseconds(count))
-                if count == 0 { read += client.read(min(chunkBytes, answered - read)) }
+                site.advanceClock(by: .microseconds(count))
+                if count == 0 { read += await client.read(min(chunkBytes, answered - read)) }
             }
-            #expect(read + client.read(answered - read) == 24 << 20)
+            read += await client.read(answered - read)
+            #expect(read == 24 << 20)
         }
     }
 
@@ -122,7 +122,7 @@ extension TableRow {
     static func duplex(_ name: String, snapshot: Int, tickBytes: Int, upload: Int, isIndependent: Bool = false) -> Self
     {
         Self(testDescription: name) { site in
-            site.clock.resume()
+            site.resumeClock()
             let sizes = Inbox<Int>()
             let server = try site.serve {
                 Script(
@@ -135,10 +135,8 @@ extension TableRow {
                 )
             }
             let client = try await server.connect().client
-            try #require(client.write(upload << 20) == upload << 20)
-            if !isIndependent {
-                Thread.detachNewThread { [socket = client.socket] in _ = RawClient(connecting: socket).read() }
-            }
+            try #require(await client.write(upload << 20) == upload << 20)
+            if !isIndependent { client.discardInput(on: site.system.taskExecutor) }
             var missing = upload << 20
             while missing > 0 { missing -= await sizes.next() }
             withExtendedLifetime(client) {}
@@ -150,7 +148,7 @@ extension TableRow {
         throws
         -> TableSite.Server
     {
-        site.clock.resume()
+        site.resumeClock()
         return try site.serve(readAheadLimitBytes: readAheadLimitBytes) {
             Script(
                 started: Code { connection, context in
@@ -164,12 +162,16 @@ extension TableRow {
 
     /// Writes to all clients until none has taken anything for a while. Returns the bytes.
     @discardableResult
-    private static func fill(_ clients: [RawClient]) -> Int {
-        func round(timeout: Duration) -> Int { clients.reduce(0) { $0 + $1.write(4 * chunkBytes, timeout: timeout) } }
+    private static func fill(_ clients: [TableClient]) async -> Int {
+        func round(timeout: Duration) async -> Int {
+            var written = 0
+            for client in clients { written += await client.write(4 * chunkBytes, timeout: timeout) }
+            return written
+        }
         var total = 0
         while !clients.isEmpty {
-            let ready = round(timeout: .zero)
-            let more = ready > 0 ? ready : round(timeout: stall / clients.count)
+            let ready = await round(timeout: .zero)
+            let more = ready > 0 ? ready : await round(timeout: stall / clients.count)
             guard more > 0 else { break }
             total += more
         }
@@ -191,10 +193,10 @@ extension TableRow {
             let direct = try echo(on: site, beats: beats, pauses: pauses, readAheadLimitBytes: readAheadLimitBytes)
             let server = try isRelayed ? relay(on: site, to: direct.address) : direct
             let others = try await server.connect(hogs).map(\.client)
-            fill(others)
+            await fill(others)
             let own = try await server.connect(clients).map(\.client)
-            for client in own { try #require(client.write(megabytes << 20) == megabytes << 20) }
-            for client in own { #expect(client.read(megabytes << 20) == megabytes << 20) }
+            for client in own { try #require(await client.write(megabytes << 20) == megabytes << 20) }
+            for client in own { #expect(await client.read(megabytes << 20) == megabytes << 20) }
             withExtendedLifetime(others) {}
         }
     }
@@ -221,11 +223,15 @@ extension TableRow {
     static func echoMemory(_ name: String, beats: Bool, reading megabytes: Int, limit: Int) -> Self {
         Self(testDescription: name) { site in
             let clients = try await echo(on: site, beats: beats).connect(20).map(\.client)
-            var held = fill(clients)
+            var held = await fill(clients)
             for _ in 0..<(megabytes << 20) / chunkBytes {
-                for client in clients { held += client.writeAvailable(1 << 20) - client.read(chunkBytes) }
+                for client in clients {
+                    held += await client.write(1 << 20, timeout: .zero)
+                    held -= await client.read(chunkBytes)
+                }
             }
-            #expect(held + fill(clients) <= (clients.count * limit) << 20)
+            held += await fill(clients)
+            #expect(held <= (clients.count * limit) << 20)
         }
     }
 
@@ -235,8 +241,8 @@ extension TableRow {
             let client = try await echo(on: site, beats: false).connect().client
             var unwritten = 60 << 20
             for _ in 0..<(60 << 20) / chunkBytes {
-                unwritten -= client.write(min(2 * chunkBytes, unwritten), timeout: .milliseconds(1))
-                try #require(client.read(chunkBytes) == chunkBytes)
+                unwritten -= await client.write(min(2 * chunkBytes, unwritten), timeout: .milliseconds(1))
+                try #require(await client.read(chunkBytes) == chunkBytes)
             }
         }
     }

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveActorSimulation
 import Foundation
 import SocketTestSupport
 import Testing
@@ -14,7 +15,7 @@ struct Script: Sendable {
 
 /// Runs the servers of one row. Its clock stands still unless the row moves it, and all sockets have small buffers.
 struct TableSite: Sendable {
-    typealias Peer = (client: RawClient, actor: ActorRef<Code>)
+    typealias Peer = (client: TableClient, actor: ActorRef<Code>)
 
     private struct Scripted: ConnectionBehavior {
         let connection: Connection
@@ -57,11 +58,11 @@ struct TableSite: Sendable {
     struct Server: Sendable {
         let address: SocketAddress
         let opened: Inbox<ActorRef<Code>>
+        let machine: SimulatedMachine?
 
         func connect() async throws -> Peer {
-            let client = try RawClient(to: address)
-            client.socket.shrinkBuffers()
-            return (client, await opened.next())
+            guard let machine else { return (TableClient(try RawClient(to: address)), await opened.next()) }
+            return (TableClient(try await machine.connect(toPort: address.port)), await opened.next())
         }
 
         func connect(_ count: Int) async throws -> [Peer] {
@@ -71,10 +72,34 @@ struct TableSite: Sendable {
         }
     }
 
-    let clock = StoppedClock()
     let system: ActorSystem
+    private let clock: StoppedClock?
+    private let machine: SimulatedMachine?
 
-    init() { system = clock.makeSystem() }
+    /// Uses real sockets.
+    init() {
+        let clock = StoppedClock()
+        self.clock = clock
+        machine = nil
+        system = clock.makeSystem()
+    }
+
+    init(in simulation: Simulation) throws {
+        let machine = try simulation.machine("server", clockPartsPerMillion: -999_999) { _ in }
+        self.machine = machine
+        clock = nil
+        system = machine.system
+    }
+
+    func advanceClock(by time: Duration) {
+        clock?.advance(by: time)
+        machine?.jumpClock(by: time)
+    }
+
+    func resumeClock() {
+        clock?.resume()
+        machine?.setClockRate(partsPerMillion: 0)
+    }
 
     func serve(
         connections: Int = 100,
@@ -83,7 +108,7 @@ struct TableSite: Sendable {
         finishesAtEnd: Bool = false,
         _ script: @escaping @Sendable () -> Script
     ) throws -> Server {
-        let socket = try Socket.listen(on: .loopback(port: 0))
+        let socket = try system.listen(on: .loopback(port: 0))
         let opened = Inbox<ActorRef<Code>>()
         func listen<Served: ConnectionBehavior>(_ wrap: @escaping @Sendable (Scripted) -> Served) throws {
             try system.spawn {
@@ -96,7 +121,12 @@ struct TableSite: Sendable {
             }
         }
         if finishesAtEnd { try listen { Finishing(inner: $0) } } else { try listen { $0 } }
-        return Server(address: try #require(socket.localAddress), opened: opened)
+        return Server(address: try #require(socket.localAddress), opened: opened, machine: machine)
+    }
+
+    /// Returns when the connection has read all that the client has written.
+    func waitForRead(of peer: Peer) async {
+        while await peer.actor.inspect({ peer.client.hasOutputUnderWay || $0.socket?.unreadBytes != 0 }) {}
     }
 
     /// Returns when the actor has seen the end of its input.
@@ -110,9 +140,4 @@ struct TableSite: Sendable {
 struct TableRow: Sendable, CustomTestStringConvertible {
     let testDescription: String
     let run: @Sendable (TableSite) async throws -> Void
-}
-
-extension RawClient {
-    /// Writes what the kernel takes at once.
-    func writeAvailable(_ count: Int) -> Int { write(count, timeout: .zero) }
 }
