@@ -156,12 +156,15 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     /// In `Simulation.explore`, the seed also aims *surprises* at durable actors, jobs and watches during this time: a
     /// turn or an attempt runs again or late, an answer is lost, an attempt times out after its effect, a watch skips
     /// states. `explore` removes the faults and surprises that a failure does not need, and reports the others.
+    /// The faults of your program's own connections are surprises too, and also happen outside of `explore`.
     /// If `surprises` is false, only servers, disks, clocks and links fail.
     public func injectFaults(for duration: Duration, surprises: Bool = true) {
         let duration = duration.asFaultLength
         let weights = FaultKind.survivable.merging([.stop: 3], uniquingKeysWith: +)
         let driver = startFaults(weights, for: duration, lease: world.options.lease)
-        if surprises { world.surprises?.begin(with: driver, for: duration) }
+        guard surprises else { return }
+        world.surprises?.begin(with: driver, for: duration)
+        startConnectionFaults(with: driver, for: duration)
     }
 
     // MARK: Processes

@@ -280,7 +280,7 @@ extension SimulatedCluster {
     /// that you have cut.
     ///
     /// Further faults are aimed at commands: a response is lost, a node crashes between a commit and its response, or
-    /// the leader is replaced before it notices.
+    /// the leader is replaced before it notices. Your program's own connections get faults too.
     ///
     /// Up to 4.5 s pass between two faults or repairs. If `duration` is under 8 s, these gaps shrink in proportion.
     ///
@@ -291,6 +291,7 @@ extension SimulatedCluster {
         let weights = FaultKind.survivable.filter { $0.key != .clockRate || !usesLeaseReads }
         let driver = startFaults(weights, for: duration, lease: .seconds(1))
         aimedFaults.begin(on: self, with: driver, for: duration)
+        startConnectionFaults(with: driver, for: duration)
     }
 
     /// The machine of a node, to pause it, slow its disk or change its clock. To crash it, use `kill` or `cutPower`.

@@ -260,3 +260,15 @@ extension FaultTarget {
         }
     }
 }
+
+extension FaultTarget where Self: AnyObject {
+    /// Aims faults at the connections that the program opens on the current servers.
+    func startConnectionFaults(with driver: FaultDriver, for duration: Duration) {
+        for id in ids {
+            host(id)?.machine?.injectConnectionFaults(with: driver, for: duration) { [weak self] in
+                self?.crash(id, losesPower: false)
+                self?.launch(id)
+            }
+        }
+    }
+}
