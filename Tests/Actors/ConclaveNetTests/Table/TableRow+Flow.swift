@@ -240,8 +240,10 @@ extension TableRow {
         Self(testDescription: name) { site in
             let client = try await echo(on: site, beats: false).connect().client
             var unwritten = 60 << 20
-            for _ in 0..<(60 << 20) / chunkBytes {
+            for unread in stride(from: (60 << 20) - chunkBytes, through: 0, by: -chunkBytes) {
                 unwritten -= await client.write(min(2 * chunkBytes, unwritten), timeout: .milliseconds(1))
+                // A network with delays may not have taken the chunk that is read next.
+                if unwritten > unread { unwritten -= await client.write(unwritten - unread) }
                 try #require(await client.read(chunkBytes) == chunkBytes)
             }
         }
