@@ -51,7 +51,7 @@ private struct BlockedPool {
 
     /// Returns the milliseconds until an agent answers while others block, and the number of reported workers.
     func measure() async throws -> [Double] {
-        let system = ActorSystem("blocked", workers: Self.workers, watchdog: watchdog)
+        let system = ActorSystem("blocked", workers: Self.workers, watchdog: watchdog, failureOutput: .none)
         let reports = Reports()
         system.onEvent { event in
             if case .workerBlocked = event { reports.count.add(1, ordering: .relaxed) }

@@ -39,7 +39,7 @@ private struct Cluster {
 
     private mutating func start(_ id: NodeID) throws {
         guard let port = ports[id] else { return }
-        let system = ActorSystem("server-\(id)")
+        let system = ActorSystem("server-\(id)", failureOutput: .none)
         let node = try RaftNode(
             RaftNodeOptions(cluster: "tour", id: id, members: Set(ports.keys)),
             machine: Counter(),

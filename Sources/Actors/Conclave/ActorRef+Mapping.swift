@@ -55,10 +55,10 @@ final class Mapping: @unchecked Sendable {
     /// The actor whose code called `mapping`, and the number of its incarnation. Nil outside of actors.
     let maker: (cell: ActorCell, incarnation: UInt32)?
     /// Set if the reference stands for a key of `original`, which has joined as `member`: see `Membership`.
-    let keyed: (key: KeyID, member: ActorCell)?
+    let keyed: (record: KeyRecord, member: ActorCell)?
     fileprivate private(set) var convert: Convert?
 
-    init(to original: ActorCell, keyed: (key: KeyID, member: ActorCell)? = nil, _ convert: @escaping Convert) {
+    init(to original: ActorCell, keyed: (record: KeyRecord, member: ActorCell)? = nil, _ convert: @escaping Convert) {
         self.original = original
         self.keyed = keyed
         maker = ThreadState.current.callingIncarnation?.call { ($0, $0.life.incarnation) }

@@ -9,7 +9,7 @@
 /// }
 /// ```
 ///
-/// Printed, an error names the actor that was asked and the type of its messages.
+/// Printed, an error with a ``FailedAsk`` names the actor that was asked and the type of its messages.
 public enum AskError: Error, Sendable {
     /// No reply came in time, though the actor may still handle the request.
     case timeout(ask: FailedAsk?)

@@ -161,9 +161,7 @@ extension SystemEvent {
         case .deadLetter, .actorStopped, .mailboxOverflowed: .debug
         case .actorRestarted, .restartDelayed: .info
         // Long jobs are what a pool is for, and the program cannot change the library's handlers.
-        case .workerBlocked(let worker):
-            worker.messageType == PoolWorkerMessage.self || worker.messageType is any RoutineMessage.Type
-                ? .info : .warning
+        case .workerBlocked(let worker): isLibraryMessage(worker.messageType) ? .info : .warning
         case .restartsNearlyUsedUp: .warning
         case .actorFailed, .restartsUsedUp, .restartIntensityExceeded, .handlerOverdue: .error
         }

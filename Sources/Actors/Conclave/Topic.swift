@@ -43,13 +43,12 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
             _ membership: Membership<Message>,
             as cell: ActorCell?,
             id: ObjectIdentifier,
-            watch: Watch,
             _ message: @escaping @Sendable (Event) -> sending Message?
         ) {
-            self.watch = watch
+            watch = membership.watch
             self.cell = cell
             self.id = id
-            send = { [route = membership.route] in if let message = message($0) { route.send(message) } }
+            send = { if let message = message($0) { membership.send(message) } }
             prepare = { event, needsKey in message(event).map { Delivery($0, to: membership, needsKey: needsKey) } }
         }
     }
@@ -57,7 +56,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     private let lock = SpinLock()
     private var entries = OrderedEntries<Subscriber>()
     private var mapped = MappedMembers()
-    /// How many subscriptions belong to no known key. Such a one may lead to the same key as another.
+    /// How many subscriptions belong to no known key. Two of those may lead to the same key.
     private var unownedCount = 0
     private var isFinished = false
     /// Lets publishers skip making an event when there are no subscribers.
@@ -98,7 +97,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     }
 
     private var snapshot: (entries: OrderedEntries<Subscriber>, mayOverlap: Bool) {
-        lock.withLock { (entries, unownedCount > 0 && entries.count > 1) }
+        lock.withLock { (entries, unownedCount > 1) }
     }
 
     /// Returns the messages for actors, and delivers the event to the other subscribers.
@@ -113,7 +112,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
                 if !ThreadState.current.isDiscarding { subscriber.deliver(event) }
                 continue
             }
-            guard let delivery = actor.prepare(event, mayOverlap) else { continue }
+            guard let delivery = actor.prepare(event, mayOverlap && actor.cell == nil) else { continue }
             if let place = delivery.key.flatMap({ places[$0] }) {
                 deliveries[place] = delivery
             } else {
@@ -148,21 +147,21 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         _ message: @escaping @Sendable (Event) -> sending Message?
     ) {
         if actor.cell.isKnownToHaveEnded || ThreadState.current.isDiscarding { return }
-        let membership = Membership(actor)
+        let actor = actor.asMember
         let hasKeys = actor.cell.mapping == nil && Message.self is any ForwardedMessage.Type
         let cell = hasKeys ? actor.cell.callingKey : actor.cell
         let identity: AnyObject = cell ?? DroppedCount()
         let id = ObjectIdentifier(identity)
         // The watch retains the identity, so that a late call cannot remove another subscriber.
-        let watch = membership.makeWatch { [weak self, identity = Transferred(identity)] in
+        let membership = Membership(actor) { [weak self, identity = Transferred(identity)] in
             self?.set(nil, ObjectIdentifier(identity.value)) { mapped in
                 if let cell { mapped.remove(cell) }
                 return []
             }
         }
-        let subscriber = ActorSubscriber(membership, as: cell, id: id, watch: watch, message)
+        let subscriber = ActorSubscriber(membership, as: cell, id: id, message)
         set(.actor(subscriber), id) { mapped in cell.map { mapped.add($0) } ?? [] }
-        watch.begin()
+        membership.watch.begin()
     }
 
     /// Ends a subscription, though the actor may still receive events that were already published.
@@ -176,7 +175,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
                 remove(subscriber.id, subscriber.cell)
             }
         }
-        let cell = key ?? actor.cell
+        let cell = key ?? actor.asMember.cell
         remove(ObjectIdentifier(cell), cell)
     }
 

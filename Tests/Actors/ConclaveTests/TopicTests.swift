@@ -3,6 +3,21 @@ import ConclaveTestSupport
 import Testing
 
 @Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct TopicTests {
+    @Test("an actor that stops still receives what its sequence has buffered", .proves("stop-21"))
+    func backlogAtStop() async throws {
+        let system = ActorSystem("backlog")
+        let topic = Topic<Int>()
+        let journal = Journal<String>()
+        let events = topic.events()
+        for number in 0..<1000 { topic.publish(number) }
+        let options = SpawnOptions(shutdown: .timeout(.seconds(45)))
+        try system.spawn(options: options) {
+            Puppet(journal, starting: { $0.subscribe(to: events) { .note("\($0)") } })
+        }
+        await system.shutdown(within: nil)
+        #expect(journal.count == 1000)
+    }
+
     @Test("a sequence keeps a burst of any size by default", .proves("name-6", "agent-10"))
     func burst() async throws {
         let system = ActorSystem("burst")

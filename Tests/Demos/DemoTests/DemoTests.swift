@@ -177,6 +177,11 @@ private struct Run {
         text = String(decoding: start + output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
         process.waitUntilExit()
         status = process.terminationStatus
+        // On a busy machine, the watchdog may take any handler for a blocked one.
+        let printed = text.split(separator: "\n").filter {
+            $0.hasPrefix("conclave: ") && !$0.contains("kept its thread")
+        }
+        #expect(printed == [], "\(name) prints a warning")
     }
 
     /// The programs lie beside the test bundle.

@@ -12,6 +12,7 @@ package final class LinkLog: Sendable {
     private let clock: ActorClock
     private let lines: SystemLog
     private let policy = Mutex(LinkLogPolicy())
+    private let outages = Mutex(LinkOutages())
 
     /// - Parameter links: what the lines call a link, such as "the link".
     package init(_ id: NodeID, links: String, in system: ActorSystem) {
@@ -21,7 +22,15 @@ package final class LinkLog: Sendable {
         lines = system.logLines
     }
 
-    package func record(_ event: NetworkEvent) { publish(event, isSelected: updatePolicy(with: event)) }
+    package func record(_ event: NetworkEvent) {
+        let isSelected = updatePolicy(with: event)
+        let now = clock.now.nanoseconds
+        switch outages.withLock({ $0.stage(of: event, isSelected: isSelected, at: now) }) {
+        case .begins: publish(event, .info)
+        case .lasts: publish(event, .warning)
+        case nil: publish(event, level(of: event, isSelected: isSelected))
+        }
+    }
 
     /// For a second port to the same peers, whose other events would repeat those of the first port.
     package func recordOnlyEncryption(_ event: NetworkEvent) {
@@ -29,7 +38,7 @@ package final class LinkLog: Sendable {
         let isSelected = updatePolicy(with: event)
         switch event {
         case .linkFailed(_, .encryption, _), .peerConnectionEnded(_?, .encryption), .unencrypted:
-            publish(event, isSelected: isSelected)
+            publish(event, level(of: event, isSelected: isSelected))
         default: break
         }
     }
@@ -40,15 +49,17 @@ package final class LinkLog: Sendable {
         return policy.withLock { $0.entry(for: event, at: now) } != nil
     }
 
-    private func publish(_ event: NetworkEvent, isSelected: Bool) {
-        let level: LogLine.Level =
-            switch event {
-            case .listener: .warning
-            case _ where !isSelected: .debug
-            case .linked: .info
-            case .linkFailed(_, let failure, _) where failure.concernsSecret: .error
-            default: .warning
-            }
+    private func level(of event: NetworkEvent, isSelected: Bool) -> LogLine.Level {
+        switch event {
+        case .listener: .warning
+        case _ where !isSelected: .debug
+        case .linked: .info
+        case .linkFailed(_, let failure, _) where failure.concernsSecret: .error
+        default: .warning
+        }
+    }
+
+    private func publish(_ event: NetworkEvent, _ level: LogLine.Level) {
         lines.publish(LogLine(level, "\(id): \(text(of: event))", event: "raft", ["node": "\(id)"]))
     }
 

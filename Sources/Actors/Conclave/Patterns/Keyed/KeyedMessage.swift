@@ -3,6 +3,8 @@ public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
     @usableFromInline
     enum Request {
         case deliver(Key, ChildMessage, CapacityTicket? = nil, HandlerWait? = nil)
+        /// Like `deliver`, for a topic or a group. The object is a `KeyRecord.Transit`.
+        case event(Key, ChildMessage, any AnyObject & Sendable)
         /// Only for durable actors.
         case deliverOnce(Key, ChildMessage, RequestID)
         case childEvent(KeyedChildEvent, Key, KeyedChild)
@@ -56,6 +58,7 @@ extension KeyedMessage {
     ) {
         switch take() {
         case .deliver(let key, let child, let ticket, _): message(key, child, nil, ticket)
+        case .event(let key, let child, _): message(key, child, nil, nil)
         case .deliverOnce(let key, let child, let id): message(key, child, id, nil)
         case .keys(let reply): keys(reply)
         case .childEvent, .checkIdle, .reconsider: break

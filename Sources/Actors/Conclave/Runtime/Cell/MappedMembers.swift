@@ -54,7 +54,10 @@ struct MappedMembers {
     /// Removes and returns the mappings of the same actor from earlier incarnations of the same maker, oldest first.
     mutating func removeOlder(than cell: ActorCell) -> [ActorCell] {
         guard let (origin, incarnation) = Self.place(of: cell), let made = members[origin] else { return [] }
-        let older = made.filter { $0.key < incarnation }.sorted { $0.key < $1.key }.flatMap { $0.value.all }
+        // Any actor of a key stands for that key, even one that has ended.
+        let isAnyOlder = if case .key(_, isMapped: false) = origin { true } else { false }
+        let older = made.filter { isAnyOlder ? $0.key != incarnation : $0.key < incarnation }.sorted { $0.key < $1.key }
+            .flatMap { $0.value.all }
         for cell in older { remove(cell) }
         return older
     }

@@ -3,17 +3,17 @@ struct Delivery {
     /// Nil unless the message goes to a key, and the caller has asked for that key.
     let key: KeyID?
     private let route: ActorCell
-    /// Called at most once.
+    /// Only one of these two is called, once.
     private let makeNode: () -> NodePointer
+    let send: () -> Void
 
     init<Message>(_ message: Message, to membership: Membership<Message>, needsKey: Bool = false) {
         let kept = Transferred(message)
         route = membership.route.cell
-        key = needsKey ? membership.key ?? route.addressee(of: message) : nil
+        key = needsKey ? route.addressee(of: message) : nil
         makeNode = { membership.route.makeNode(kept.value) }
+        send = { membership.send(kept.value) }
     }
-
-    func send() { route.send(makeNode()) }
 
     /// Sends one after another. A receiver's error does not keep the others from getting their messages.
     nonisolated(nonsending) static func sendWhenRoom(_ deliveries: some Sequence<Delivery>) async throws {

@@ -56,7 +56,7 @@ extension ActorSystem {
         func letter() -> DeadLetter {
             DeadLetter(messageType: type, recipient: recipient(), sender: sender(), reason: reason)
         }
-        if !isReported, logLines.isRead, let cause = reason.loss, !(type is any RoutineMessage.Type) {
+        if !isReported, logLines.isRead, let cause = reason.loss, !isLibraryMessage(type) {
             warnOfLoss(cause, letter)
         }
         publish(.deadLetter(letter()))

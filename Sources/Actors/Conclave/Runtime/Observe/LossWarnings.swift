@@ -16,6 +16,11 @@ extension DeadLetter.Reason {
     }
 }
 
+/// Whether only the library sends such messages. The callers of a pool learn of each job that is lost.
+func isLibraryMessage(_ type: Any.Type?) -> Bool {
+    type == PoolMessage.self || type == PoolWorkerMessage.self || type is any RoutineMessage.Type
+}
+
 /// The parent of actors that each serve one client. Clients come and go, so mail for one that has left is no warning.
 package protocol ClientHost {}
 

@@ -126,6 +126,71 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("subscriptions from outside hide none of a key's own", .proves("key-14"))
+    func mixed() async throws {
+        let keys = try spawnKeys { [topic] _, _, context in
+            for mark in ["price", "alarm"] {
+                topic.subscribe(context.myself.mapping(String.self) { _ in .note(mark) }) { $0 }
+            }
+        }
+        start("a", in: keys)
+        for _ in 0..<2 { topic.subscribe(keys) { _ in .to("a", .note("routed")) } }
+        publish("event")
+        #expect(journal.entries == ["price", "alarm", "routed"])
+        await world.shutdown()
+    }
+
+    @Test("a broadcast to a running key keeps its order with direct messages and stops", .proves("key-14", "mail-1"))
+    func direct() async throws {
+        let keys = try spawnKeys(starting: action(.groupItself, joins: true))
+        start("a", in: keys)
+        let member = try #require(group.members.first)
+        group.broadcast(.note("first"))
+        member.send(.note("second"))
+        member.stop()
+        world.scheduler.runNewestFirst()
+        #expect(journal.entries == ["first", "second"])
+        #expect(group.count == 0 && stops.value == 1)
+        await world.shutdown()
+    }
+
+    @Test("events keep their order while they start a key's actor", .proves("key-14", "name-5"), arguments: 0..<20)
+    func waking(seed: Int) async throws {
+        var random = TestRandom(seed: UInt64(seed))
+        let keys = try spawnKeys(starting: action(.itself, joins: true))
+        start("a", in: keys)
+        let texts = (0..<300).map { "\($0)" }
+        for text in texts {
+            if random.below(20) == 0 { world.time.advance(by: .seconds(11)) }
+            topic.publish(text)
+            for _ in 0..<random.below(4) {
+                if random.below(2) == 0 { world.scheduler.stepNewest() } else { world.scheduler.step() }
+            }
+            if random.below(30) == 0 { idle() }
+        }
+        world.settle()
+        #expect(journal.entries == texts)
+        await world.shutdown()
+    }
+
+    @Test("the reference of an idle member joins and leaves as its key", .proves("key-14"))
+    func idleReference() async throws {
+        let keys = try spawnKeys(starting: action(.groupItself, joins: true))
+        start("a", in: keys)
+        idle()
+        let member = try #require(group.members.first)
+        let other = Group<Puppet.Message>()
+        other.join(member)
+        #expect(other.count == 1)
+        other.leave(member)
+        #expect(other.count == 0)
+        start("a", in: keys)
+        group.join(member)
+        publish("once")
+        #expect(journal.entries == ["once"])
+        await world.shutdown()
+    }
+
     @Test("a group lists a key's running actor, and otherwise a reference by key", .proves("key-14"))
     func members() async throws {
         let keys = try spawnKeys { _, _, _ in }
