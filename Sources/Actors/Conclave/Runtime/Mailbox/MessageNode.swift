@@ -81,6 +81,12 @@ class Signal {
         fatalError("Signal.run is abstract")
     }
 
+    /// Like `run`, for an `AsyncBehavior`.
+    @usableFromInline
+    func runAwaiting(on behavior: UnsafeMutableRawPointer, _ incarnation: IncarnationPointer) async throws {
+        fatalError("Signal.runAwaiting is abstract")
+    }
+
     /// Makes a node that retains this signal.
     final func makeNode(_ thread: ThreadPointer) -> NodePointer {
         let node = NodePool.allocate(0, thread)
