@@ -37,22 +37,28 @@ public enum NoHook {}
 extension Behavior {
     /// Throws if a hook is declared only as `async`. In specialised code, the check costs nothing.
     @inlinable @inline(__always)
-    public static func checkHooks() throws {
-        if SynchronousStarted.self != AnyStarted.self { throw AwaitingHook("started", of: Self.self) }
-        if SynchronousStopping.self != AnyStopping.self { throw AwaitingHook("stopping", of: Self.self) }
-        if SynchronousBatchEnded.self != AnyBatchEnded.self { throw AwaitingHook("batchEnded", of: Self.self) }
+    public static func checkHooks() throws { try checkHooks(ofForm: "Behavior") }
+
+    /// For the `checkHooks` of a protocol that has more hooks.
+    @inlinable @inline(__always)
+    package static func checkHooks(ofForm form: StaticString) throws {
+        if SynchronousStarted.self != AnyStarted.self { throw AwaitingHook("started", of: Self.self, form: form) }
+        if SynchronousStopping.self != AnyStopping.self { throw AwaitingHook("stopping", of: Self.self, form: form) }
+        if SynchronousBatchEnded.self != AnyBatchEnded.self {
+            throw AwaitingHook("batchEnded", of: Self.self, form: form)
+        }
     }
 }
 
 /// Not a case of `SpawnError`, because programs switch over all of those.
 @usableFromInline
-struct AwaitingHook: Error, CustomStringConvertible {
-    @usableFromInline let description: String
+package struct AwaitingHook: Error, CustomStringConvertible {
+    @usableFromInline package let description: String
 
     @usableFromInline
-    init(_ hook: String, of behavior: Any.Type) {
+    package init(_ hook: String, of behavior: Any.Type, form: StaticString) {
         description =
-            "\(behavior) declares \(hook) as async, but the hooks of a Behavior cannot await, so it would never run. "
-            + "Make the type an AsyncBehavior, or remove async"
+            "\(behavior) declares \(hook) as async, but the hooks of a \(form) cannot await, so it would never run. "
+            + "Make the type an Async\(form), or remove async"
     }
 }
