@@ -54,28 +54,21 @@ private enum Documentation {
 private struct Lines: ConnectionBehavior {
     enum Message { case idle }
     let connection: Connection
-    var line: [UInt8] = []
 
     func restartIdleLimit(_ context: borrowing Context<Message>) {
         context.receiveTimeout(after: .seconds(60)) { .idle }
     }
 
-    func started(_ context: borrowing Context<Message>) { restartIdleLimit(context) }
+    func started(_ context: borrowing Context<Message>) {
+        connection.framing = .lines(limitBytes: 1000)
+        restartIdleLimit(context)
+    }
+
     func receive(_ idle: consuming Message, _ context: borrowing Context<Message>) { context.stop() }
 
-    mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) throws {
+    func bytesReceived(_ line: [UInt8], _ context: borrowing Context<Message>) throws {
         restartIdleLimit(context)
-        for byte in bytes {
-            if byte == UInt8(ascii: "\n") {
-                try connection.send(line.reversed() + [byte])
-                line = []
-            } else if line.count < 1000 {
-                line.append(byte)
-            } else {
-                try connection.send(Array("line too long\n".utf8))
-                return connection.finish()
-            }
-        }
+        try connection.sendFrame(line.reversed())
     }
 }
 
@@ -221,7 +214,7 @@ extension Loopback {
             for part in ["ab", "c\n", String(repeating: "x", count: 1001)] {
                 _ = send(Array(part.utf8), on: client.socket)
             }
-            #expect(client.untilClosed() == Array("cba\nline too long\n".utf8))
+            #expect(client.untilClosed() == Array("cba\n".utf8))
             await system.shutdown()
         }
 

@@ -208,7 +208,7 @@ extension Loopback {
             await shutdown()
         }
 
-        @Test("the guide's import stores what a client has sent before its half-close")
+        @Test("an import stores what a client has sent before its half-close")
         func session() async throws {
             let session = Channel<Void>(capacity: 1)
             let stored = Guarded<[UInt8]>([])

@@ -19,7 +19,7 @@ extension ActorSystem {
     /// - Throws: `SocketError` if the attempt fails at once, for example without file descriptors, or what spawning
     ///   throws.
     @discardableResult
-    public func connect<Connecting: ConnectionBehavior>(
+    public func connect<Connecting: ConnectionActorBehavior>(
         to address: SocketAddress,
         outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
         makeActor: @escaping @Sendable (Connection) throws -> Connecting
@@ -49,7 +49,7 @@ extension ActorSystem {
     ///   - makeActor: makes the behaviour, once for each connection.
     /// - Throws: what spawning throws, or `SocketError` if the system cannot watch sockets.
     @discardableResult
-    public func connect<Connecting: ConnectionBehavior>(
+    public func connect<Connecting: ConnectionActorBehavior>(
         toHost host: HostAddress,
         timeout: Duration = .seconds(10),
         outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
@@ -66,7 +66,7 @@ extension Context {
     ///
     /// Like `connect` of `ActorSystem`, but the child ends with this actor.
     @discardableResult
-    public func connect<Connecting: ConnectionBehavior>(
+    public func connect<Connecting: ConnectionActorBehavior>(
         to address: SocketAddress,
         outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
         makeActor: @escaping @Sendable (Connection) throws -> Connecting
@@ -84,7 +84,7 @@ extension Context {
     ///
     /// Like `connect` of `ActorSystem`, but this actor supervises the child.
     @discardableResult
-    public func connect<Connecting: ConnectionBehavior>(
+    public func connect<Connecting: ConnectionActorBehavior>(
         toHost host: HostAddress,
         timeout: Duration = .seconds(10),
         outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
@@ -96,7 +96,7 @@ extension Context {
     }
 }
 
-extension ConnectionBehavior {
+extension ConnectionActorBehavior {
     fileprivate static func connect(to address: SocketAddress, _ outputLimitBytes: Int) throws -> Connection {
         let limits = ConnectionLimits(outputBytes: outputLimitBytes)
         return try makeConnection { owner in

@@ -47,7 +47,7 @@ struct InputQueue: Sendable {
     var backlogBytes: Int { hasBacklog ? count : 0 }
 
     private var isFull: Bool { count >= readAheadBytes || !hasSharedRoom }
-    private var highWaterBytes: Int { min(limitBytes / 2, 1 << 20) }
+    var highWaterBytes: Int { min(limitBytes / 2, 1 << 20) }
 
     private var allowedBytes: Int {
         switch state {

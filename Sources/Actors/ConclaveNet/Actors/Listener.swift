@@ -16,8 +16,8 @@ public import Conclave
 /// not wait. If the process has no file descriptors left, it tries again every 100 ms. It logs both as warnings.
 ///
 /// A listener that stops accepts no more connections, and stops all its actors at the same time. They have the
-/// listener's `onStop` option.
-public struct Listener<Accepted: Behavior>: Behavior {
+/// listener's `onStop` option, unless you pass `connectionOptions`.
+public struct Listener<Accepted: ActorBehavior>: Behavior {
     /// What the listener sends to itself.
     public typealias Message = ListenerMessage
 
@@ -26,6 +26,7 @@ public struct Listener<Accepted: Behavior>: Behavior {
     /// If nil, uses the system's `socketEvents`.
     private let events: (any SocketEvents)?
     private let makeActor: @Sendable (Socket, ActorSystem) throws -> Accepted
+    private var connectionOptions: SpawnOptions?
     private var connections = 0
     private var closingGroup: ClosingSockets.Group?
     private var attachResource: (@Sendable () throws -> Void)?
@@ -56,8 +57,10 @@ public struct Listener<Accepted: Behavior>: Behavior {
         self.makeActor = makeActor
     }
 
-    /// Starts accepting connections.
+    /// Starts accepting connections. Throws if `spawn` would refuse their actors.
     public mutating func started(_ context: borrowing Context<Message>) throws {
+        try Accepted.checkHooks()
+        try connectionOptions?.validate()
         context.stopChildrenTogether()
         // A listener inside another behaviour cannot own a resource.
         if ActorHandle(context.myself).behaviorType == Self.self { try attachResource?() }
@@ -68,9 +71,10 @@ public struct Listener<Accepted: Behavior>: Behavior {
     public mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
         guard message.event != .connectionEnded else { return connections -= 1 }
         var count = connections
-        acceptor.receive(message, context) { [maximumConnections, makeActor, closingGroup] socket in
+        acceptor.receive(message, context) { [maximumConnections, makeActor, closingGroup, connectionOptions] socket in
             guard count + (closingGroup?.excessCount ?? 0) < maximumConnections else { return false }
-            let connection = try context.spawnWithoutCaller(ConnectionFactory(socket, context.system, makeActor).make)
+            let factory = ConnectionFactory(socket, context.system, makeActor)
+            let connection = try context.spawnWithoutCaller(options: connectionOptions, factory.make)
             context.monitor(connection) { _ in .connectionEnded }
             count += 1
             return true
@@ -79,7 +83,7 @@ public struct Listener<Accepted: Behavior>: Behavior {
     }
 }
 
-extension Listener where Accepted: ConnectionBehavior {
+extension Listener where Accepted: ConnectionActorBehavior {
     /// Makes the behaviour of a listener.
     ///
     /// - Parameters:
@@ -89,6 +93,8 @@ extension Listener where Accepted: ConnectionBehavior {
     ///   - readAheadLimitBytes: while a client does not read, its connection reads ahead up to `outputLimitBytes`. The
     ///     connections share this limit for that, and two at a time may exceed it. It must not be negative, and `.max`
     ///     means no shared limit. Nil means 32 MiB, or twice the output limit if that is more.
+    ///   - connectionOptions: for each connection's actor, such as a bounded mailbox. The actor is always temporary and
+    ///     not significant, so the options about restarts have no effect.
     ///   - onEvent: called on the listener's actor when a connection is not served. Must not block.
     ///   - makeActor: makes the behaviour of a new connection's actor.
     public init(
@@ -96,6 +102,7 @@ extension Listener where Accepted: ConnectionBehavior {
         maximumConnections: Int = 10_000,
         outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
         readAheadLimitBytes: Int? = nil,
+        connectionOptions: SpawnOptions? = nil,
         onEvent: @escaping @Sendable (ListenerEvent) -> Void = { _ in },
         makeActor: @escaping @Sendable (Connection) throws -> Accepted
     ) {
@@ -109,6 +116,9 @@ extension Listener where Accepted: ConnectionBehavior {
             makeActor
         )
         acceptor.logsEvents = true
+        self.connectionOptions = connectionOptions
+        self.connectionOptions?.restart = .temporary
+        self.connectionOptions?.isSignificant = false
     }
 
     /// - Parameter events: if nil, those of the system.
@@ -169,7 +179,7 @@ public struct ListenerMessage: RoutineMessage, Sendable {
 }
 
 /// Makes a connection's behaviour. A closure would capture the type `Accepted`, which may not be `Sendable`.
-private final class ConnectionFactory<Accepted: Behavior>: Sendable {
+private final class ConnectionFactory<Accepted: ActorBehavior>: Sendable {
     private let socket: Handover<Socket>
     private let system: ActorSystem
     private let makeActor: @Sendable (Socket, ActorSystem) throws -> Accepted

@@ -2,13 +2,15 @@ import Conclave
 
 /// What a connection can lose at its end. The raw value is the event of the log line.
 enum ConnectionLoss: String, CaseIterable {
-    case outputDropped, outputUnacknowledged, resultsDropped
+    case outputDropped, outputUnacknowledged, resultsDropped, frameTooLong, frameTruncated
 
     func text(_ count: Int) -> String {
         switch self {
         case .outputDropped: "\(count) undelivered bytes"
         case .outputUnacknowledged: "\(count) unacknowledged bytes"
         case .resultsDropped: "\(count) unfinished calls of ask or run"
+        case .frameTooLong: "\(count) frames above the limitBytes of the framing"
+        case .frameTruncated: "\(count) bytes of a frame whose end never arrived"
         }
     }
 }

@@ -1,6 +1,6 @@
 import ConclaveSystem
 
-/// The operating system refused an operation on a socket, or a connection is lost.
+/// The operating system refused an operation on a socket, a connection is lost, or its input has a bad frame.
 ///
 /// ```swift
 /// do {
@@ -32,6 +32,8 @@ public struct SocketError: Error, Hashable, Sendable {
     public let code: Int32
     /// The address being listened on or connected to, or nil for other operations.
     public let address: SocketAddress?
+    /// Set if a bad frame has ended the input. The connection is not lost then, so the actor can still send.
+    public private(set) var framingError: FramingError?
 
     package init(_ operation: Operation, code: Int32, address: SocketAddress? = nil) {
         self.operation = operation
@@ -41,6 +43,11 @@ public struct SocketError: Error, Hashable, Sendable {
 
     init(_ operation: Operation, _ error: Errno, _ address: SocketAddress? = nil) {
         self.init(operation, code: error.rawValue, address: address)
+    }
+
+    init(_ error: FramingError) {
+        self.init(.receive, .protocolError)
+        framingError = error
     }
 
     static var unresolvedName: SocketError {
@@ -61,6 +68,7 @@ public struct SocketError: Error, Hashable, Sendable {
 extension SocketError: CustomStringConvertible {
     /// Says what failed, why, and what to do if that is known.
     public var description: String {
+        if let framingError { return "cannot receive: \(framingError)" }
         if isUnresolvedName {
             return "cannot connect: found no address for the host; check its name and the name server"
         }
