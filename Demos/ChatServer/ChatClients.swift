@@ -90,7 +90,7 @@ struct ClientProcess {
     private func talk() async -> String {
         let clock = ContinuousClock()
         let start = clock.now
-        let hello = "client 1: hello, everyone\n"
+        let hello = "client 1: hello, everyone"
         clients[0].send(hello)
         var received = 0
         var lost = 0
@@ -104,24 +104,20 @@ struct ClientProcess {
 
 /// The client's end of a connection. Sends the lines that it is told to say.
 private struct Client: ConnectionBehavior {
-    typealias Message = String
-
     let connection: Connection
     let hear: AsyncStream<String?>.Continuation
-    var unfinished: [UInt8] = []
 
-    mutating func receive(_ line: consuming String, _ context: borrowing Context<String>) throws {
-        try connection.send(Array(line.utf8))
+    func started(_ context: borrowing Context<String>) { connection.framing = .lines(limitBytes: 1_000) }
+
+    func receive(_ line: consuming String, _ context: borrowing Context<String>) throws {
+        try connection.sendFrame(Array(line.utf8))
     }
 
-    mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<String>) {
-        unfinished += bytes
-        guard unfinished.last == UInt8(ascii: "\n") else { return }
-        hear.yield(String(decoding: unfinished, as: UTF8.self))
-        unfinished = []
+    func bytesReceived(_ line: [UInt8], _ context: borrowing Context<String>) {
+        hear.yield(String(decoding: line, as: UTF8.self))
     }
 
-    mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<String>) {
+    func inputEnded(_ failure: SocketError?, _ context: borrowing Context<String>) {
         hear.yield(nil)
         context.stop()
     }

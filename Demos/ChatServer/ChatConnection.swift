@@ -1,36 +1,29 @@
-// One connection of the chat server: an actor that lives as long as the connection.
+// The chat server: an actor for each connection, which lives as long as that connection.
 
 import Conclave
 import ConclaveNet
 
 /// Sends each line of its client to all connections in the room.
 struct ChatConnection: ConnectionBehavior {
-    /// A line from a client in the room, with its line end.
-    typealias Message = [UInt8]
-
-    /// Bytes in a line. A client that sends a longer one is disconnected.
-    private static let longestLine = 1_000
-
     let connection: Connection
-    let room: Group<Message>
-    /// The beginning of a line whose end has not arrived yet.
-    var unfinished: [UInt8] = []
+    let room: Group<[UInt8]>
 
-    mutating func started(_ context: borrowing Context<Message>) {
+    /// Serves `socket`. A client is disconnected when it falls 2 MB behind.
+    static func listener(on socket: Socket, room: Group<[UInt8]>, clients: Int) -> Listener<Self> {
+        Listener(on: socket, maximumConnections: clients, outputLimitBytes: 2 << 20) {
+            Self(connection: $0, room: room)
+        }
+    }
+
+    func started(_ context: borrowing Context<[UInt8]>) {
+        connection.framing = .lines(limitBytes: 1_000)
         room.join(context.myself)  // it leaves when it ends
     }
 
-    mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
-        unfinished += bytes
-        while let end = unfinished.firstIndex(of: UInt8(ascii: "\n")) {
-            room.broadcast([UInt8](unfinished[...end]))
-            unfinished.removeSubrange(...end)
-        }
-        if unfinished.count > Self.longestLine { context.stop() }
-    }
+    func bytesReceived(_ line: [UInt8], _ context: borrowing Context<[UInt8]>) { room.broadcast(line) }
 
-    mutating func receive(_ line: consuming Message, _ context: borrowing Context<Message>) {
+    func receive(_ line: consuming [UInt8], _ context: borrowing Context<[UInt8]>) {
         // A client that does not read its lines is disconnected. A stop would first wait for it to read.
-        do { try connection.send(line) } catch { context.myself.kill() }
+        do { try connection.sendFrame(line) } catch { context.myself.kill() }
     }
 }

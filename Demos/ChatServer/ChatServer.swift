@@ -41,12 +41,7 @@ struct ChatServerDemo {
         let listening = try Socket.listen(on: .loopback(port: 0))
         guard let address = listening.localAddress else { fatalError("a listening socket has an address") }
         try system.spawn("listener", options: .permanent) {
-            // A client is disconnected when it falls 2 MB behind.
-            Listener(on: listening, maximumConnections: count, outputLimitBytes: 2 << 20) { event in
-                print("   network: \(event)")
-            } makeActor: {
-                ChatConnection(connection: $0, room: room)
-            }
+            ChatConnection.listener(on: listening, room: room, clients: count)
         }
         print("   listening on \(address)")
 
