@@ -560,7 +560,7 @@ let package = Package(
                 "ConclaveAgentsDemo", "ConclaveBankDemo", "ConclaveChatServerDemo", "ConclaveClusterDemo",
                 "ConclaveDurableBankDemo", "ConclaveJobServiceDemo", "ConclaveParallelSumDemo",
                 "ConclaveReplicatedAgentDemo", "ConclaveShopDemo", "ConclaveSimulatedBankDemo", "ConclaveWorkQueueDemo",
-                "Conclave", "ConclaveRaft", "ConclaveTestSupport", "RaftCore",
+                "Conclave", "ConclaveActorSimulation", "ConclaveNet", "ConclaveRaft", "ConclaveTestSupport", "RaftCore",
             ],
             path: "Tests/Demos/DemoTests"
         ),

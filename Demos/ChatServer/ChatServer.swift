@@ -38,7 +38,7 @@ struct ChatServerDemo {
     static func serve(_ count: Int, _ demo: Demo) async throws {
         let system = ActorSystem("chat")
         let room = system.registry.group("room", of: ChatConnection.Message.self)
-        let listening = try Socket.listen(on: .loopback(port: 0))
+        let listening = try system.listen(on: .loopback(port: 0))
         guard let address = listening.localAddress else { fatalError("a listening socket has an address") }
         try system.spawn("listener", options: .permanent) {
             ChatConnection.listener(on: listening, room: room, clients: count)

@@ -61,7 +61,10 @@ private final class Party: ConnectionBehavior {
 
     func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch message.action {
-        case .send(let count): send(count)
+        case .send(let count):
+            // Two sides that pile up output of their own are duplex, and would otherwise wait for each other.
+            if connection.unsentBytes > Self.limitBytes / 8 { connection.pausesInputAutomatically = false }
+            send(count)
         case .pause, .resume:
             isPaused = message.action == .pause
             if isPaused { connection.pauseInput() } else { connection.resumeInput() }

@@ -90,6 +90,8 @@ extension CountingCluster {
 
     @Test("servers whose files were deleted are not healthy, and acknowledge no write")
     func deleted() throws {
+        // The test makes a node fail.
+        cluster.simulation.allowFailures { path, _ in path == "/node" }
         for id in cluster.nodes {
             let disk = cluster.disk(id)
             for name in try disk.list() { try disk.remove(name) }

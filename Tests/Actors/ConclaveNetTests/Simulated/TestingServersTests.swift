@@ -9,15 +9,12 @@ import Testing
 private struct Doubler: ConnectionBehavior {
     typealias Message = Never
     let connection: Connection
-    var pending: [UInt8] = []
 
-    mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Never>) throws {
-        pending += bytes
-        while let end = pending.firstIndex(of: UInt8(ascii: "\n")) {
-            let number = Int32(String(decoding: pending[..<end], as: UTF8.self)) ?? 0
-            pending.removeFirst(end + 1)
-            try connection.send(Array("\(2 * Int(number))\n".utf8))
-        }
+    func started(_ context: borrowing Context<Never>) { connection.framing = .lines(limitBytes: 100) }
+
+    func bytesReceived(_ line: [UInt8], _ context: borrowing Context<Never>) throws {
+        let number = Int32(String(decoding: line, as: UTF8.self)) ?? 0
+        try connection.sendFrame(Array("\(2 * Int(number))".utf8))
     }
 }
 

@@ -118,7 +118,8 @@ final class Specimen: Sendable {
             let socket = try Socket.listen(on: .loopback(port: 0))
             try system.spawn { [script] in Listener(on: socket) { Connected(connection: $0, script: script) } }
             guard let address = socket.localAddress else { throw Planned() }
-            let connected = try RawClient(to: address).socket
+            // A failed start resets the connection, perhaps before the client has seen it open.
+            let connected = try script.failsToStart ? Socket.connect(to: address) : RawClient(to: address).socket
             client.withLock { $0 = connected }
             setSender { [script] in ActorRef<Order>(script.cells.entries[0]).send($0) }
         default: _ = try system.spawnSupervisor { try self.spawn(options, in: $0) }
