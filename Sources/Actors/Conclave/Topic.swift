@@ -197,8 +197,8 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     ///
     /// The sequence ends when the task is cancelled, or once `finish` has been called.
     ///
-    /// - Parameter limit: the maximum number of waiting events. Beyond it the oldest are dropped and counted. By default
-    ///   there is none, so a task that cannot keep up uses ever more memory.
+    /// - Parameter limit: the maximum number of waiting events. Beyond it the oldest are dropped and counted.
+    ///   Unlimited by default, so a task that cannot keep up uses ever more memory.
     public func events(limit: Int = .max) -> TopicEvents<Event> {
         precondition(limit > 0, "the limit of a sequence of events must be at least 1")
         let (stream, continuation) = AsyncStream.makeStream(of: Event.self, bufferingPolicy: .bufferingNewest(limit))

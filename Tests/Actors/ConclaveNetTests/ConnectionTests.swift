@@ -33,7 +33,7 @@ private enum Documentation {
 
     static func serve() async throws {
         let system = ActorSystem("echo")
-        let socket = try Socket.listen(on: .loopback(port: 7400))
+        let socket = try system.listen(on: .loopback(port: 7400))
         try system.spawn("listener", options: .permanent) {
             Listener(on: socket) { Echo(connection: $0) }
         }

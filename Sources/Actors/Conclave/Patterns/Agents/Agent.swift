@@ -227,8 +227,8 @@ extension Agent {
     ///
     /// While an agent is watched, each action works on a copy of the state.
     ///
-    /// - Parameter limit: the maximum number of waiting changes, beyond which the oldest are dropped and counted. By
-    ///   default there is none.
+    /// - Parameter limit: the maximum number of waiting changes, beyond which the oldest are dropped and counted.
+    ///   Unlimited by default.
     public func changes(limit: Int = .max) -> TopicEvents<(old: State, new: State)> {
         shared.watch(ref?.cell).events(limit: limit)
     }

@@ -16,10 +16,10 @@ extension DeadLetter.Reason {
     }
 }
 
-/// Whether only the library sends such messages. The callers of a pool learn of each job that is lost.
-func isLibraryMessage(_ type: Any.Type?) -> Bool {
-    type == PoolMessage.self || type == PoolWorkerMessage.self || type is any RoutineMessage.Type
-}
+/// A message that only the library sends. Its loss is no warning, because the library tells its callers in other ways.
+package protocol LibraryMessage {}
+
+func isLibraryMessage(_ type: Any.Type?) -> Bool { type is any LibraryMessage.Type }
 
 /// The parent of actors that each serve one client. Clients come and go, so mail for one that has left is no warning.
 package protocol ClientHost {}

@@ -19,7 +19,7 @@ import Testing
         do { return "\(try await body())" } catch { return "\(error)" }
     }
 
-    @Test("a timeout names the actor, the type of the message and the time, for each kind of ask", .proves("ask-16"))
+    @Test("each kind of timeout names the actor, the type of the message and the time", .proves("ask-16"))
     func timeouts() async throws {
         let slow = try system.spawn("slow") { Puppet() }
         #expect(await text { try await slow.ask(timeout: .milliseconds(20)) { .keep($0) } } == timeout)

@@ -143,7 +143,7 @@ import Testing
 
     #if os(Linux) || os(macOS)
         @Test(
-            "by default, a flood of losses prints few lines and their count, even without a shutdown",
+            "a flood of losses prints few lines and their count, even without a shutdown",
             .proves("observe-12")
         )
         func printed() async throws {
