@@ -64,8 +64,7 @@ final class RouterFlush: Sendable {
     func close() {
         for (name, route) in parts.routes.sorted {
             route.close()
-            // A shutdown counts all dead letters itself.
-            guard case let count = route.discardedCount, count > 0, local.system.shutdownPlan == nil else { continue }
+            guard case let count = route.discardedCount, count > 0 else { continue }
             let text = "\(count) messages for the singleton \(name) were dropped, because no other server can run it"
             local.system.logLines.publish(LogLine(.warning, text, event: "messagesDropped", ["count": "\(count)"]))
         }

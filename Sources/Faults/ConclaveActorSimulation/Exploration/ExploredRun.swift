@@ -121,8 +121,7 @@ final class ExploredRun {
 
     /// - Parameter participant: nil for a timer or an event.
     func signStep(of participant: Int?, at time: UInt64) {
-        // Its number, because a path may have a random name.
-        stepHash.add(word: UInt64(truncatingIfNeeded: participant ?? -1))
+        stepHash.add(word: participant.map { schedule.participants.all[$0].key } ?? 1)
         stepHash.add(word: time)
     }
 

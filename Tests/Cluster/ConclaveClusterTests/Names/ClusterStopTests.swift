@@ -76,8 +76,7 @@ import Testing
             await Self.stop(cluster, withSystem: withSystem)
         }
         try world.simulation.advance(by: .milliseconds(50))
-        let counts = letters.now.lines.map { String($0.prefix(10)) }
-        #expect(counts == ["3 messages"], "\(letters.now.lines)")
+        #expect(letters.now.lines == ["3"])
     }
 
     @Test("a clean stop under traffic reports no dropped messages", arguments: [false, true])
