@@ -173,6 +173,65 @@ extension Loopback {
             await site.system.shutdown()
         }
 
+        @Test("a stop that cancels a handler in the middle of its answer resets", .proves("connection-5"))
+        func cutShort() async throws {
+            let socket = try Socket.listen(on: .loopback(port: 0))
+            let listener = try site.system.spawn(options: SpawnOptions(onStop: .cancelHandler)) {
+                Listener(on: socket) {
+                    Waiter(connection: $0, place: .input) { connection in
+                        try connection.send([1])
+                        try await Task.sleep(for: .seconds(600))
+                    }
+                }
+            }
+            let client = try RawClient(to: try #require(socket.localAddress))
+            client.say("a")
+            #expect(client.read(1) == 1)
+            listener.stop()
+            #expect(client.ending() == .reset)
+            await site.system.shutdown()
+        }
+
+        @Test("a message that the last handler sends to its actor precedes the end", .proves("connection-6"))
+        func ownMessage() async throws {
+            struct Later: AsyncConnectionBehavior {
+                let connection: Connection
+                let gate: Inbox<Void>
+
+                func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<[UInt8]>) async throws {
+                    try connection.send([1])
+                    await gate.next()
+                    context.myself.send(bytes)
+                }
+
+                func receive(_ bytes: consuming [UInt8], _ context: borrowing Context<[UInt8]>) throws {
+                    try connection.send(bytes)
+                }
+            }
+            let client = try site.listen { [gate] in Later(connection: $0, gate: gate) }
+            client.say("a")
+            #expect(client.read(1) == 1)
+            client.closeOutput()
+            gate.add(())
+            #expect(client.textUntilClosed() == "a")
+            await site.system.shutdown()
+        }
+
+        @Test("a stop warns of the frames that its actor has not received")
+        func unreadFrames() async throws {
+            let counts = Inbox<String?>()
+            site.system.onLog { if $0.fields["event"] == "inputDropped" { counts.add($0.fields["count"]) } }
+            let events = Inbox<String>()
+            let client = try site.listen {
+                $0.framing = .lines(limitBytes: 10)
+                return Waiter(connection: $0, place: .input, events: events) { $0.pauseInput() }
+            }
+            client.say("a\nb\nc\n")
+            #expect(await events.next() == "a")
+            await site.system.shutdown()
+            #expect(await counts.next() == "4")
+        }
+
         @Test("an outgoing connection opens and sends while started awaits", .proves("connection-7"))
         func outgoing() async throws {
             let socket = try Socket.listen(on: .loopback(port: 0))

@@ -28,7 +28,7 @@ struct InputQueue: Sendable {
     let limitBytes: Int
     private var state = State.flowing
     private var chunks: [[UInt8]] = []
-    private var count = 0
+    private(set) var count = 0
     /// The unsent bytes. Any of them may be an answer, because input can cause output through other actors.
     private var answerBytes = 0
     /// The size of the answers since the output was last empty, or the limit if some of them may be requests.

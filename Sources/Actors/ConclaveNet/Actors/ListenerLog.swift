@@ -2,12 +2,13 @@ import Conclave
 
 /// What a connection can lose at its end. The raw value is the event of the log line.
 enum ConnectionLoss: String, CaseIterable {
-    case outputDropped, outputUnacknowledged, resultsDropped, frameTooLong, frameTruncated
+    case outputDropped, outputUnacknowledged, inputDropped, resultsDropped, frameTooLong, frameTruncated
 
     func text(_ count: Int) -> String {
         switch self {
         case .outputDropped: "\(count) undelivered bytes"
         case .outputUnacknowledged: "\(count) unacknowledged bytes"
+        case .inputDropped: "\(count) bytes of input that no hook has received"
         case .resultsDropped: "\(count) unfinished calls of ask or run"
         case .frameTooLong: "\(count) frames above the limitBytes of the framing"
         case .frameTruncated: "\(count) bytes of a frame whose end never arrived"
