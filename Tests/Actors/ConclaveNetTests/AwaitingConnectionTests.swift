@@ -3,6 +3,7 @@
 import Conclave
 import ConclaveTestSupport
 import SocketTestSupport
+import Foundation
 import Testing
 
 @testable import ConclaveNet
@@ -188,7 +189,7 @@ extension Loopback {
             client.say("a")
             #expect(client.read(1) == 1)
             listener.stop()
-            #expect(client.ending() == .reset)
+            #expect(client.ending() == .failed(SocketError(.receive, code: ECONNRESET)))
             await site.system.shutdown()
         }
 

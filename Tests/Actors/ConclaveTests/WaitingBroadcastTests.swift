@@ -50,6 +50,46 @@ import Testing
         #expect(system.deadLetterCount == 0)
     }
 
+    @Test(
+        "members with full mailboxes that send from their handlers wait neither for themselves nor for each other",
+        .proves("name-8"),
+        arguments: [false, true],
+        [false, true]
+    )
+    func membersSend(isTopic: Bool, areKeys: Bool) async throws {
+        let group = Group<AsyncPuppet.Message>()
+        let topic = Topic<AsyncPuppet.Message>()
+        let journals = (0..<3).map { _ in Journal<Int>() }
+        let make: @Sendable () -> AsyncPuppet = {
+            AsyncPuppet(starting: {
+                group.join($0.myself)
+                topic.subscribe($0.myself) { $0 }
+            })
+        }
+        let members: [ActorRef<AsyncPuppet.Message>] = try journals.map { [narrow] _ in
+            guard areKeys else { return try system.spawn(options: narrow) { make() } }
+            let keys = try system.spawn {
+                KeyedActors(idleTime: .seconds(600), options: narrow) { (_: Int) in make() }
+            }
+            return keys.mapping { .to(0, $0) }
+        }
+        for member in members { _ = try await member.ask(timeout: .seconds(45)) { .count($0) } }
+        for (member, journal) in zip(members, journals) {
+            try await member.sendWhenRoom(
+                .act { _ in
+                    for number in 0..<100 {
+                        let event = AsyncPuppet.Message.act { _ in journal.note(number) }
+                        try await isTopic ? topic.publishWhenRoom(event) : group.broadcastWhenRoom(event)
+                    }
+                }
+            )
+        }
+        try await waitUntil { journals.allSatisfy { $0.entries.count == 300 } }
+        await system.shutdown()
+        for journal in journals { #expect(journal.entries.sorted() == (0..<300).map { $0 / 3 }) }
+        #expect(system.deadLetterCount == 0)
+    }
+
     @Test("an actor that ends is skipped, and its loss is a warning", .proves("name-8"), arguments: [false, true])
     func ending(isTopic: Bool) async throws {
         let warnings = Journal<String>()

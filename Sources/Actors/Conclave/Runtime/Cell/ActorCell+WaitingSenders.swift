@@ -11,6 +11,14 @@ extension ActorCell {
         if let forwarding { try await waitForTicket(forwarding) }
     }
 
+    /// Like `sendWhenRoom` to a local actor or key, but only the message waits in line. Its sender continues.
+    func queueBeyondCapacity(_ message: NodePointer) throws {
+        if let original { return try original.queueBeyondCapacity(message) }
+        _ = attachCapacityTicket(to: message)
+        let message = try runSendCheck(on: message, waitsForTicket: false)
+        if try !sendIfRoom(message) { addOrWait(CapacityWaiter(message)) }
+    }
+
     /// Returns false if the caller must use `waitForRoom`, which costs four switches of executors even with room.
     ///
     /// Never inlined: the task may have resumed on another thread.

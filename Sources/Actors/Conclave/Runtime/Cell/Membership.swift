@@ -36,6 +36,9 @@ struct Membership<Message>: Sendable {
         return ActorRef(running)
     }
 
+    /// The actor that would get a message now, or one that has ended.
+    var receiver: ActorCell { record?.runningActor ?? actor.cell.resolved }
+
     func send(_ message: consuming sending Message) {
         guard let record else { return actor.send(message) }
         // The node has a message of the key's actor, whichever actor gets it.
