@@ -51,7 +51,7 @@ import Testing
     }
 
     @Test(
-        "members with full mailboxes that send from their handlers wait neither for themselves nor for each other",
+        "members that send from their handlers wait for no full mailbox of each other",
         .proves("name-8"),
         arguments: [false, true],
         [false, true]

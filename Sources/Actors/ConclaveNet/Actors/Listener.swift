@@ -3,7 +3,7 @@ public import Conclave
 /// Accepts connections on a socket and starts an actor for each.
 ///
 /// ```swift
-/// let socket = try Socket.listen(on: .loopback(port: 7400))
+/// let socket = try system.listen(on: .loopback(port: 7400))
 /// try system.spawn("listener", options: .permanent) {
 ///     Listener(on: socket) { Echo(connection: $0) }
 /// }

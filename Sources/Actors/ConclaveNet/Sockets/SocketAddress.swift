@@ -35,7 +35,7 @@ public struct SocketAddress: Hashable, Sendable {
     /// 127.0.0.1 with the given port.
     ///
     /// ```swift
-    /// let socket = try Socket.listen(on: .loopback(port: 7400))
+    /// let socket = try system.listen(on: .loopback(port: 7400))
     /// ```
     public static func loopback(port: UInt16) -> SocketAddress {
         SocketAddress(ip: .loopback, port: port)
