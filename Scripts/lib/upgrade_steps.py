@@ -19,6 +19,7 @@ STEP_START = re.compile(r"\n\n(?! *```)|\n(?=[-|] |\d+\. )")
 TYPE = re.compile(r"\b(?:struct|class|enum|protocol|actor|typealias|associatedtype) (?!func |var )(\w+)")
 MEMBER = re.compile(r"\b(?:(?:func|var|let|case|macro) `?(\w+)|(init|subscript)\b)")
 LABEL = re.compile(r"[(,] ?`?([A-Za-z]\w*)`?(?: \w+)?: ")
+CONFORMANCE = re.compile(r"^([\w.]+): is (\w+)$", re.MULTILINE)
 # A program calls these without their names.
 UNNAMED = {"init", "subscript", "callAsFunction"}
 
@@ -63,6 +64,20 @@ def read_declarations(root: Path) -> Declarations:
     return declarations
 
 
+def with_inherited(declarations: Declarations, root: Path) -> Declarations:
+    """Adds to each type the members of its protocols. The lists name indirect conformances too."""
+    conforming: dict[Name, list[Name]] = {}
+    for file in sorted(root.glob("Tests/API/*.txt")):
+        for owner, protocol in CONFORMANCE.findall(file.read_text()):
+            conforming.setdefault((protocol,), []).append(tuple(owner.split(".")))
+    offered = dict(declarations)
+    for name, overloads in declarations.items():
+        for path in conforming.get(name[:-1], []):
+            inherited = (*path, name[-1])
+            offered[inherited] = offered.get(inherited, []) + overloads
+    return offered
+
+
 def written(name: Name) -> Name:
     """The part of a name that a program writes."""
     return name[:-1] if name[-1] in UNNAMED else name
@@ -76,7 +91,7 @@ def lost_names(release: Path, checkout: Path) -> Iterator[Name]:
     pages = [release / "README.md", *release.glob("Sources/Manual/**/*.md")]
     code = "\n".join(code_in(page.read_text("utf-8")) for page in pages)
     words, labels = set(WORD.findall(code)), set(re.findall(r"(\w+):", code))
-    old, new = read_declarations(release), read_declarations(checkout)
+    old, new = read_declarations(release), with_inherited(read_declarations(checkout), checkout)
     for name, overloads in old.items():
         if written(name)[-1] not in words:
             continue

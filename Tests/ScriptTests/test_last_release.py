@@ -97,6 +97,12 @@ class TinyReleaseTests(unittest.TestCase):
                 self.assertIn(f"{name} is gone", self.check_names(api, changelog("`Other` is gone."), 1))
                 self.check_names(api, changelog(step), 0)
 
+    def test_a_member_may_move_to_a_protocol_of_its_type(self) -> None:
+        moved = API.replace("Ticket: func cancel()", "Token: protocol Token\nToken: func cancel()")
+        self.check_names(moved + "Ticket: is Token\n", "", 0)
+        for other in ("Queue: is Token\n", "Ticket: is Token [if Value: Token]\n"):
+            self.assertIn("Ticket.cancel is gone", self.check_names(moved + other, "", 1))
+
     def test_one_overload_must_take_all_labels_of_a_call(self) -> None:
         api = API.replace("init(size: Int, limit", "init(limit")
         self.assertIn("Pool.size is gone", self.check_names(api, "", 1))
