@@ -91,9 +91,11 @@ extension ActorSystem {
 extension UnsafeMutablePointer where Pointee == ThreadState {
     /// Runs code that calls the subscribers of events or of the log.
     func publishing(_ body: () -> Void) {
-        let wasPublishing = exchange(&pointee.sends.isPublishing, with: true)
+        let wasPublishing = pointee.sends.isPublishing
+        pointee.sends.isPublishing = true
         // An agent's action may be running on this thread. The subscribers' sends must not be held with the action's.
-        let held = pointee.sends.held.take()
+        let held = pointee.sends.held
+        pointee.sends.held = nil
         defer {
             pointee.sends.isPublishing = wasPublishing
             pointee.sends.held = held
