@@ -154,8 +154,11 @@ final class GracefulStop: Sendable {
     // MARK: The membership
 
     private func stayForPeers() async {
+        let end = limit.beganAt + StoppingPeers.spread
         // The peers have their own limits.
-        await limit.wait(in: .peers, progress: { self.local.now.count }) { await self.peers.wait(through: .working) }
+        await limit.wait(in: .peers, progress: { self.local.now.count }) {
+            await self.peers.wait(through: .working, expectingOthersUntil: end)
+        }
     }
 
     /// Only messages that are on their way get more than a lease.

@@ -6,18 +6,21 @@ import RaftCore
 /// Lets servers stop in step if no majority remains without them. Any thread may use it.
 ///
 /// A server asks its peers, because a peer announces its stop only when it closes. A server waits only for a stage that
-/// it has passed itself, so no two wait for each other.
+/// it has passed itself, so no two wait for each other. No two stops begin at the same instant, so a server also waits
+/// a moment for peers that still run.
 final class StoppingPeers: Sendable {
     private enum Answer { case runs, stops(hasPassed: Bool), failed, timedOut }
 
     private struct State {
         /// The peers that stop, and whether each had passed the stage of the last question that it answered.
         var stopping: [NodeID: Bool] = [:]
-        /// Peers that have never answered. They are not asked again.
+        /// Peers that have never answered. They are asked again only while they are expected to stop.
         var silent: Set<NodeID> = []
     }
 
     private static let pollInterval = Duration.milliseconds(10)
+    /// Stops that begin within this time count as one stop of the cluster.
+    static let spread = Nanoseconds(Duration.seconds(2))
 
     private let parts: ClusterParts
     private let state = Guarded(State())
@@ -30,8 +33,15 @@ final class StoppingPeers: Sendable {
     }
 
     /// Returns when a majority will remain, or all peers that stop have passed `stage`.
-    func wait(through stage: StopStage) async {
-        while await !majorityRemains(askingAbout: stage), isAnyBehind {
+    ///
+    /// - Parameter limit: until then, each other server counts as one that is about to stop.
+    func wait(through stage: StopStage, expectingOthersUntil limit: Nanoseconds = 0) async {
+        while await !majorityRemains(askingAbout: stage) {
+            if parts.local.now < limit, mayAnyNeedVote {
+                state.withLock { $0.silent = [] }
+            } else if !isAnyBehind {
+                return
+            }
             do { try await parts.local.system.clock.sleep(for: Self.pollInterval) } catch { return }
         }
     }
@@ -65,6 +75,16 @@ final class StoppingPeers: Sendable {
         return peers.contains { stopping[$0] == false }
     }
 
+    /// Uses Raft's members, because a server that has just started votes before its actors have a connection.
+    private var mayAnyNeedVote: Bool {
+        let raft = parts.replica.raft.status.current
+        guard raft.leader != nil || parts.localStatus.hasMajority else { return false }
+        let stopping = state.withLock { $0.stopping }
+        return raft.configuration.members.contains {
+            $0 != parts.local.id && stopping[$0] == nil && !parts.localStatus.isClosing($0)
+        }
+    }
+
     private func record(_ answer: Answer, of peer: NodeID) {
         state.withLock { state in
             switch answer {
@@ -84,10 +104,11 @@ final class StoppingPeers: Sendable {
             }
         }
         do {
-            guard try await isUpTo(.working) else {
+            // A peer on the last release answers no, also while it stops.
+            guard try await isUpTo(.done) else {
                 return parts.localStatus.isClosing(peer) ? .stops(hasPassed: true) : .runs
             }
-            return .stops(hasPassed: stage == .working ? false : try await !isUpTo(stage))
+            return .stops(hasPassed: try await !isUpTo(stage))
         } catch AskError.timeout {
             return .timedOut
         } catch {

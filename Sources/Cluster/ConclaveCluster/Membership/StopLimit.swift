@@ -25,6 +25,8 @@ final class StopLimit: Sendable {
         self.localStatus = localStatus
     }
 
+    var beganAt: Nanoseconds { state.withLock { $0.beganAt } ?? local.now }
+
     /// Returns the limit of a wait that begins now. The first call in a shutdown fixes the part's deadline.
     @discardableResult
     func begin(_ part: Part, waitsForMajority: Bool = false) -> DrainLimit {

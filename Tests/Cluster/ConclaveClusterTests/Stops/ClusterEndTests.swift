@@ -136,6 +136,29 @@ import Testing
         #expect(world.tally["handled"] == count && world.tally["saved"] == 1 && world.tally["dropped"] == 0)
     }
 
+    @Test(
+        "servers stay for a peer whose stop begins a moment after theirs",
+        .proves("unique-21"),
+        arguments: [3, 5],
+        [50, 1900]
+    )
+    func lateStop(servers: Int, milliseconds: Int) throws {
+        let world = try World(servers) { cluster, tally in
+            let ledgers = try cluster.host(Ledger.self)
+            let worker = try cluster.singleton("w") { _ in Worker(tally: tally, hook: .seconds(3)) }
+            return World.Program(workers: [worker], ledgers: ledgers)
+        }
+        let host = try world.cluster(1)
+        try world.end(.shutdown, Array(2...UInt64(servers))) {
+            await world.simulation.sleep(for: .milliseconds(milliseconds))
+            world[1].add(100)
+            await host.system.shutdown()
+            world.servers.kill(host.id)
+        }
+        #expect(world.tally["saved"] == 1 && world.tally["dropped"] == 0)
+        #expect(try world.stored() == 100)
+    }
+
     @Test("a server does not wait for a stopping peer if a majority remains", .proves("unique-21"))
     func majorityRemains() throws {
         let world = try World(5, pace: .milliseconds(100))

@@ -201,10 +201,12 @@ import Testing
         #expect(world.tally["reports"] == 1)
     }
 
-    @Test("the last server does not wait for a majority that has stopped", .proves("unique-20"))
+    @Test("of servers that stop one by one, only the one that ends the majority waits", .proves("unique-21"))
     func lastServer() throws {
         let world = try World(3)
-        for id: UInt64 in 1...3 { #expect(try world.end(.stop, [id]) < .milliseconds(300)) }
+        for (id, wait) in [(1, 0), (2, 2), (3, 0)] as [(UInt64, Int)] {
+            #expect((Duration.zero ..< .milliseconds(300)).contains(try world.end(.stop, [id]) - .seconds(wait)))
+        }
     }
 
     @Test("a router waits for a connection that opens again", .proves("unique-17"))
