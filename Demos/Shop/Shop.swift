@@ -21,7 +21,7 @@ struct Order: DurableBehavior {
     var chargeKey = ""
     var isFinished: Bool { [.shipped, .soldOut, .failed, .stuck].contains(step) }
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .place(let item, let cents, let customer, let reply):
             guard step == .new else { return reply() }
@@ -57,7 +57,7 @@ struct Stock: DurableBehavior {
     enum Message: Codable { case reserve(order: String), putBack }
     var count = 50
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         guard case .reserve(let order) = message else { return count += 1 }
         try turn.send(.reserved(count > 0), to: Order.self, key: order)
         if count > 0 { count -= 1 }

@@ -10,7 +10,7 @@ struct Account: Behavior {
     let balances: AsyncStream<Int>.Continuation
     var balance = 0
 
-    mutating func receive(_ deposit: consuming Deposit, _ context: borrowing Context<Deposit>) {
+    mutating func receive(_ deposit: Deposit, _ context: borrowing Context<Deposit>) {
         guard deposit.cents <= largestDeposit else { return }
         balance += deposit.cents
         balances.yield(balance)

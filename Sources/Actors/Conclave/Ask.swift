@@ -53,7 +53,7 @@ extension Context {
     /// Sends a request to another actor and receives the reply or error as a message.
     ///
     /// ```swift
-    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+    /// mutating func receive(_ message: Message, _ context: borrowing Context<Message>) {
     ///     switch message {
     ///     case .audit: context.ask(account, { .balance($0) }) { .found($0) }
     ///     case .found(.success(let total)): print("\(account) has \(total)")

@@ -4,7 +4,7 @@
 /// struct Totals: AsyncBehavior {
 ///     enum Message { case sum([ActorRef<Account.Message>], Reply<Int>) }
 ///
-///     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws {
+///     mutating func receive(_ message: Message, _ context: borrowing Context<Message>) async throws {
 ///         switch message {
 ///         case .sum(let accounts, let reply):
 ///             var sum = 0
@@ -47,7 +47,7 @@ public protocol AsyncBehavior: ActorBehavior, SendableMetatype {
     /// Handles one message before the next is received, failing the actor with `ExitReason.failed` if it throws.
     ///
     /// ```swift
-    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws {
+    /// mutating func receive(_ message: Message, _ context: borrowing Context<Message>) async throws {
     ///     guard case .pay(let amount) = message else { return }
     ///     do {
     ///         try await account.ask { .withdraw(amount, $0) }

@@ -4,7 +4,7 @@
 /// restart begins with the first function.
 ///
 /// ```swift
-/// @Sendable func closed(_ message: consuming Door, _ context: borrowing Context<Door>) -> Becoming<Door>.Next {
+/// @Sendable func closed(_ message: Door, _ context: borrowing Context<Door>) -> Becoming<Door>.Next {
 ///     if case .open = message { .become(opened) } else { .same }
 /// }
 /// let door = try system.spawn { Becoming(closed) }

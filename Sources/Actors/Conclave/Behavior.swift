@@ -65,7 +65,7 @@ extension ActorBehavior {
 ///     enum Message { case deposit(Int), balance(Reply<Int>) }
 ///     var total = 0
 ///
-///     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+///     mutating func receive(_ message: Message, _ context: borrowing Context<Message>) throws {
 ///         switch message {
 ///         case .deposit(let amount): total += amount
 ///         case .balance(let reply): reply(total)
@@ -88,7 +88,7 @@ public protocol Behavior: ActorBehavior, HookForms {
     /// Handles one message to completion, failing the actor with `ExitReason.failed` if it throws.
     ///
     /// ```swift
-    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+    /// mutating func receive(_ message: Message, _ context: borrowing Context<Message>) throws {
     ///     switch message {
     ///     case .deposit(let amount): total += amount
     ///     case .balance(let reply): reply(total)
@@ -100,7 +100,7 @@ public protocol Behavior: ActorBehavior, HookForms {
     /// Runs when the mailbox is empty or the batch limit is reached, so that the actor can flush buffered work.
     ///
     /// ```swift
-    /// mutating func receive(_ line: consuming String, _ context: borrowing Context<String>) { lines.append(line) }
+    /// mutating func receive(_ line: String, _ context: borrowing Context<String>) { lines.append(line) }
     ///
     /// mutating func batchEnded(_ context: borrowing Context<String>) {
     ///     if !lines.isEmpty { print(lines.joined(separator: "\n")) }

@@ -5,7 +5,7 @@
 ///     enum Message { case deposit(Int), withdraw(Int, Reply<Void>), balance(Reply<Int>) }
 ///     var total = 0
 ///
-///     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+///     mutating func receive(_ message: Message, _ context: borrowing Context<Message>) throws {
 ///         switch message {
 ///         case .deposit(let amount): total += amount
 ///         case .withdraw(let amount, let reply):
@@ -33,7 +33,7 @@ public struct Reply<Value>: Sendable {
     /// Replies by moving the value to the asker.
     ///
     /// ```swift
-    /// mutating func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) { reply(cents) }
+    /// mutating func receive(_ reply: Reply<Int>, _ context: borrowing Context<Reply<Int>>) { reply(cents) }
     /// ```
     @inlinable
     public func callAsFunction(_ value: consuming sending Value) { _ = deliver(value) }

@@ -24,7 +24,7 @@ private enum Documentation {
     struct Client: ConnectionBehavior {
         let connection: Connection
 
-        mutating func receive(_ line: consuming [UInt8], _ context: borrowing Context<[UInt8]>) throws {
+        mutating func receive(_ line: [UInt8], _ context: borrowing Context<[UInt8]>) throws {
             try connection.send(line)
         }
 
@@ -64,7 +64,7 @@ private struct Lines: ConnectionBehavior {
         restartIdleLimit(context)
     }
 
-    func receive(_ idle: consuming Message, _ context: borrowing Context<Message>) { context.stop() }
+    func receive(_ idle: Message, _ context: borrowing Context<Message>) { context.stop() }
 
     func bytesReceived(_ line: [UInt8], _ context: borrowing Context<Message>) throws {
         restartIdleLimit(context)

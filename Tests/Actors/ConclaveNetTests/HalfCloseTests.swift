@@ -39,7 +39,7 @@ private struct Report: ConnectionBehavior {
         ends.add(())
     }
 
-    func receive(_ answer: consuming Message, _ context: borrowing Context<Message>) throws {
+    func receive(_ answer: Message, _ context: borrowing Context<Message>) throws {
         try connection.send(answer)
         connection.finish()
     }
@@ -83,7 +83,7 @@ private struct Duplex: ConnectionBehavior {
 
     func started(_ context: borrowing Context<[UInt8]>) { connection.pausesInputAutomatically = false }
     func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<[UInt8]>) { deliver(bytes) }
-    func receive(_ prices: consuming [UInt8], _ context: borrowing Context<[UInt8]>) throws {
+    func receive(_ prices: [UInt8], _ context: borrowing Context<[UInt8]>) throws {
         try connection.send(prices)
     }
 }

@@ -77,7 +77,7 @@ private struct Mailer: AsyncBehavior {
         context.subscribe(to: node.watch(.oldest), { _ in .check }, ended: { _ in .watchEnded })
     }
 
-    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
+    func receive(_ message: Message, _ context: borrowing Context<Message>) async {
         guard case .check = message, node.status.role == .leader else { return }
         do {
             guard let letter = try await client.query(.oldest) else { return }

@@ -11,7 +11,7 @@ private enum Readme {
         enum Message { case next(Reply<Int>) }
         var last = 0
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) {
             last += 1
             if case .next(let reply) = message { reply(last) }
         }

@@ -16,7 +16,7 @@ private struct Subscription: DurableBehavior {
     var paid = 0
     var unpaid = 0
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .begin: try turn.startTimer("bill", every: day * 30, send: .bill)
         case .bill:

@@ -13,7 +13,7 @@ private struct Account: Behavior {
     enum Message { case deposit(Int), withdraw(Int, Reply<Void>), balance(Reply<Int>) }
     var total = 0
 
-    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+    mutating func receive(_ message: Message, _ context: borrowing Context<Message>) throws {
         switch message {
         case .deposit(let amount): total += amount
         case .withdraw(let amount, let reply):
@@ -30,7 +30,7 @@ private struct Teller: AsyncBehavior {
     let account: ActorRef<Account.Message>
     let cash: ActorRef<Int>
 
-    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws {
+    mutating func receive(_ message: Message, _ context: borrowing Context<Message>) async throws {
         guard case .pay(let amount) = message else { return }
         let balance = try await account.ask { .balance($0) }
         guard amount <= balance else { return }
@@ -45,7 +45,7 @@ private struct CarefulTeller: AsyncBehavior {
     let account: ActorRef<Account.Message>
     let cash: ActorRef<Int>
 
-    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws {
+    mutating func receive(_ message: Message, _ context: borrowing Context<Message>) async throws {
         guard case .pay(let amount) = message else { return }
         do {
             try await account.ask { .withdraw(amount, $0) }

@@ -13,7 +13,7 @@ private struct Sale: DurableBehavior {
     enum Message: Codable { case place(cents: Int, Reply<Done>), charged(JobOutcome<Done>) }
     var isPaid = false
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .place(let cents, let reply):
             try turn.start(charge, with: cents)

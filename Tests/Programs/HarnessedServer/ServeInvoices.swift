@@ -30,7 +30,7 @@ struct Invoice: DurableBehavior {
     var isStarted = false
     var isClosed = false
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .pay(let reply):
             if !isStarted { try turn.start(charge, with: turn.key) }

@@ -44,7 +44,7 @@ private struct Relay: ConnectionBehavior {
         endDirection()
     }
 
-    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+    mutating func receive(_ message: Message, _ context: borrowing Context<Message>) throws {
         switch message {
         case .bytes(let bytes): try connection.send(bytes)
         case .drained: connection.resumeInput()

@@ -46,7 +46,7 @@ extension DurableJob {
 /// ```
 ///
 /// ```swift
-/// mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+/// mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
 ///     switch message {
 ///     case .pay(let cents): try turn.start(charge, with: cents)
 ///     case .charged(let outcome): self.outcome = outcome

@@ -11,7 +11,7 @@ import ConclaveRemote
 /// What a durable actor does besides changing its value. Nothing takes effect until the turn is committed.
 ///
 /// ```swift
-/// mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+/// mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
 ///     switch message {
 ///     case .credit(let amount): balance += amount
 ///     case .pay(let amount, let other, let reply):
@@ -186,7 +186,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     /// Removes this actor's state and timers at the end of the turn. The next message finds the value of `init()`.
     ///
     /// ```swift
-    /// mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    /// mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
     ///     switch message {
     ///     case .visit:
     ///         visits += 1

@@ -21,7 +21,7 @@ enum BankReporters {
             context.every(.seconds(3600)) { .audit }
         }
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) {
             switch message {
             case .audit: context.ask(account, { .balance($0) }) { .found($0) }
             case .found(.success(let total)): print("\(account) has \(total)")
@@ -35,7 +35,7 @@ enum BankReporters {
 
         mutating func started(_ context: borrowing Context<ExitReason>) { context.monitor(account) { $0 } }
 
-        mutating func receive(_ reason: consuming ExitReason, _ context: borrowing Context<ExitReason>) {
+        mutating func receive(_ reason: ExitReason, _ context: borrowing Context<ExitReason>) {
             print("\(account) has ended: \(reason)")
             context.stop()
         }
@@ -67,7 +67,7 @@ enum BankGuides {
         enum Message { case deposit(Int), withdraw(Int, Reply<Void>), balance(Reply<Int>) }
         var total = 0
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) throws {
             switch message {
             case .deposit(let amount): total += amount
             case .withdraw(let amount, let reply):
@@ -82,7 +82,7 @@ enum BankGuides {
     struct Branch: Behavior {
         enum Message { case open(String, Reply<ActorRef<Account.Message>>) }
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) {
             switch message {
             case .open(let owner, let reply): reply(with: Result { try context.spawn(owner) { Account() } })
             }
@@ -131,7 +131,7 @@ enum BankGuides {
         enum Message { case rate(String, Reply<Int>) }
         let connection = RateConnection()
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) throws {
             switch message {
             case .rate(let currency, let reply): reply(try context.blocking { connection.rate(of: currency) })
             }
@@ -147,7 +147,7 @@ enum BankGuides {
             rate = try await rates.ask { .rate("EUR", $0) }
         }
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) {
             switch message {
             case .convert(let euros, let reply): reply(euros * rate)
             }
@@ -207,7 +207,7 @@ enum BankGuides {
     struct Archive: Behavior {
         enum Message { case read(String, Reply<String?>) }
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) throws {
             switch message {
             case .read(let path, let reply):
                 reply(try context.blocking { try? String(contentsOfFile: path, encoding: .utf8) })
@@ -218,7 +218,7 @@ enum BankGuides {
     struct Totals: AsyncBehavior {
         enum Message { case sum([ActorRef<Account.Message>], Reply<Int>) }
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) async throws {
             switch message {
             case .sum(let accounts, let reply):
                 var sum = 0
@@ -234,7 +234,7 @@ enum BankGuides {
         var entries: [String] = []
 
         mutating func started(_ context: borrowing Context<String>) async throws { entries = try await load() }
-        mutating func receive(_ entry: consuming String, _ context: borrowing Context<String>) { entries.append(entry) }
+        mutating func receive(_ entry: String, _ context: borrowing Context<String>) { entries.append(entry) }
         mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<String>) async throws {
             try await save(entries)
         }
@@ -244,7 +244,7 @@ enum BankGuides {
         enum Message { case check(String, Reply<Int>), fetched(Result<Int, any Error>, Reply<Int>) }
         let fetchScore: @Sendable (String) async throws -> Int
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) {
             switch message {
             case .check(let name, let reply):
                 context.run({ [fetchScore] in try await fetchScore(name) }) { .fetched($0, reply) }
@@ -261,7 +261,7 @@ enum BankGuides {
             context.subscribe(to: prices) { .price($0) }
         }
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) { print(message) }
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) { print(message) }
     }
 
     private nonisolated struct Caller {
@@ -293,7 +293,7 @@ enum BankGuides {
     struct Fees: OpenBehavior {
         var cents = 50
 
-        mutating func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) { reply(cents) }
+        mutating func receive(_ reply: Reply<Int>, _ context: borrowing Context<Reply<Int>>) { reply(cents) }
     }
 
     private static func agents(_ system: ActorSystem) async throws {
@@ -334,7 +334,7 @@ enum BankGuides {
         enum Message { case unlock, enter(Reply<Void>) }
         var isOpen = false
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) throws {
             switch message {
             case .unlock:
                 isOpen = true
@@ -408,7 +408,7 @@ enum BankGuides {
         enum Message { case parse([UInt8]), count(Reply<Int>) }
         var count = 0
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) {
             switch message {
             case .parse(let bytes): count += Int(bytes[0])
             case .count(let reply): reply(count)

@@ -1,6 +1,7 @@
 // The examples of doc comments that no page has. They are only compiled. `Scripts/rules/examples` compares them.
 
 import Conclave
+import Foundation
 
 private enum CommentSnippets {
     typealias Account = ConceptsArticle.Account
@@ -98,7 +99,7 @@ private enum CommentSnippets {
     struct Printer: Behavior {
         var lines: [String] = []
 
-        mutating func receive(_ line: consuming String, _ context: borrowing Context<String>) { lines.append(line) }
+        mutating func receive(_ line: String, _ context: borrowing Context<String>) { lines.append(line) }
 
         mutating func batchEnded(_ context: borrowing Context<String>) {
             if !lines.isEmpty { print(lines.joined(separator: "\n")) }
@@ -123,7 +124,7 @@ private enum CommentSnippets {
             .same
         }
 
-        @Sendable func closed(_ message: consuming Door, _ context: borrowing Context<Door>) -> Becoming<Door>.Next {
+        @Sendable func closed(_ message: Door, _ context: borrowing Context<Door>) -> Becoming<Door>.Next {
             if case .open = message { .become(opened) } else { .same }
         }
         let door = try system.spawn { Becoming(closed) }
@@ -227,5 +228,52 @@ private enum CommentSnippets {
         system.onLog { print("\($0.level): \($0.text)") }
 
         return system
+    }
+}
+
+/// The examples in the runtime's comments, which declare their message `consuming`.
+private enum ConsumingSnippets {
+    struct CreditChecks: Behavior {
+        enum Message { case check(String, Reply<Int>), fetched(Result<Int, any Error>, Reply<Int>) }
+        let fetchScore: @Sendable (String) async throws -> Int
+
+        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+            switch message {
+            case .check(let name, let reply):
+                context.run({ [fetchScore] in try await fetchScore(name) }) { .fetched($0, reply) }
+            case .fetched(let score, let reply): reply(with: score)
+            }
+        }
+    }
+
+    struct Fees: OpenBehavior {
+        var cents = 50
+
+        mutating func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) { reply(cents) }
+    }
+
+    struct Vault: Behavior {
+        enum Message { case unlock, enter(Reply<Void>) }
+        var isOpen = false
+
+        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+            switch message {
+            case .unlock:
+                isOpen = true
+                context.unstash()
+            case .enter(let reply): if isOpen { reply() } else { try context.stash(message) }
+            }
+        }
+    }
+
+    struct Archive: Behavior {
+        enum Message { case read(String, Reply<String?>) }
+
+        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+            switch message {
+            case .read(let path, let reply):
+                reply(try context.blocking { try? String(contentsOfFile: path, encoding: .utf8) })
+            }
+        }
     }
 }

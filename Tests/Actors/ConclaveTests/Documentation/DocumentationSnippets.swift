@@ -13,7 +13,7 @@ enum ConceptsArticle {
         enum Message { case deposit(Int), balance(Reply<Int>) }
         var total = 0
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) throws {
             switch message {
             case .deposit(let amount): total += amount
             case .balance(let reply): reply(total)
@@ -28,7 +28,7 @@ enum ActorRulesArticle {
     struct Editor: Behavior {
         let next: ActorRef<Draft>
 
-        mutating func receive(_ message: consuming Draft, _ context: borrowing Context<Draft>) {
+        mutating func receive(_ message: Draft, _ context: borrowing Context<Draft>) {
             // SAFETY: the sender has given up the draft.
             nonisolated(unsafe) let draft = message  // this actor keeps no reference to it
             draft.lines.append("checked")
@@ -44,7 +44,7 @@ enum ActorRulesArticle {
             context.trapExits { .exit($0) }
             context.link(socket)
         }
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) {
             if case .exit(let exit) = message, exit.isFrom(socket) { context.stop() }
         }
     }
@@ -52,7 +52,7 @@ enum ActorRulesArticle {
     struct Checksums: AsyncBehavior {
         typealias Message = (parts: [[Int]], reply: Reply<Int>)
 
-        mutating func receive(_ job: consuming Message, _ context: borrowing Context<Message>) async {
+        mutating func receive(_ job: Message, _ context: borrowing Context<Message>) async {
             let (parts, reply) = job
             let sum = await withTaskGroup { group in
                 for part in parts { group.addTask(executorPreference: globalConcurrentExecutor) { part.reduce(0, &+) } }

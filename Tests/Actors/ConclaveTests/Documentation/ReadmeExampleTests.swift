@@ -11,7 +11,7 @@ private enum Readme {
         enum Message { case deposit(Int), balance(Reply<Int>) }
         var total = 0
 
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+        mutating func receive(_ message: Message, _ context: borrowing Context<Message>) throws {
             switch message {
             case .deposit(let amount): total += amount
             case .balance(let reply): reply(total)
@@ -31,7 +31,7 @@ private enum Readme {
     struct Tickets: Behavior {
         var last = 0
 
-        mutating func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) throws {
+        mutating func receive(_ reply: Reply<Int>, _ context: borrowing Context<Reply<Int>>) throws {
             last += 1
             if last == 3 { throw Jammed() }
             reply(last)

@@ -14,7 +14,7 @@ private struct Cart: Behavior {
     }
     var sum = 0
 
-    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+    mutating func receive(_ message: Message, _ context: borrowing Context<Message>) {
         switch message {
         case .add(let price): sum += price
         case .total(let reply): reply(sum)
@@ -30,7 +30,7 @@ private struct Till: AsyncBehavior {
         token = try await cluster.register(context.myself, as: "till", timeout: .seconds(86_400))
     }
 
-    func receive(_ reply: consuming Reply<UInt64>, _ context: borrowing Context<Reply<UInt64>>) async { reply(token) }
+    func receive(_ reply: Reply<UInt64>, _ context: borrowing Context<Reply<UInt64>>) async { reply(token) }
 }
 
 private struct Billing: Behavior {

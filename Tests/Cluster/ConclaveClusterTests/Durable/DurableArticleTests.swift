@@ -32,7 +32,7 @@ private struct Session: DurableBehavior {
     enum Message: Codable { case visit, expire }
     var visits = 0
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .visit:
             visits += 1
@@ -46,7 +46,7 @@ private struct Report: DurableBehavior {
     static let kind = "report"
     enum Message: Codable { case begin, midnight }
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         if case .midnight = message { try turn.log("a day has ended") }
         let day = (turn.now.timeIntervalSince1970 / 86_400).rounded(.down)
         try turn.startTimer("daily", at: Date(timeIntervalSince1970: (day + 1) * 86_400), send: .midnight)

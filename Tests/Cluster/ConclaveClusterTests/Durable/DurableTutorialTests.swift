@@ -15,7 +15,7 @@ private struct Account: DurableBehavior {
     }
     var balance = 100
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .credit(let amount): balance += amount
         case .pay(let amount, let other, let reply):

@@ -14,7 +14,7 @@ private struct Invoice: DurableBehavior {
     enum Message: Codable { case pay(cents: Int), charged(JobOutcome<String>) }
     var outcome: JobOutcome<String>?
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .pay(let cents): try turn.start(charge, with: cents)
         case .charged(let outcome): self.outcome = outcome
@@ -30,7 +30,7 @@ private struct Nightly: DurableBehavior {
     var next: Date?
     var isBusy = false
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .begin: guard next == nil else { return }
         case .due where isBusy: try turn.log("skipped a report, because the last one is busy", level: .warning)

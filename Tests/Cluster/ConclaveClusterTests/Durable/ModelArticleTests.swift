@@ -21,7 +21,7 @@ public struct Seat: DurableBehavior, Sendable {
 
     public init() {}
 
-    public mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    public mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .hold(let guest, let reply):
             guard self.guest == nil else { throw SeatTaken() }

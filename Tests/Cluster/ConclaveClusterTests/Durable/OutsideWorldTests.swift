@@ -27,7 +27,7 @@ private struct Order: DurableBehavior {
     var chargeKey = ""
     var isFinished: Bool { [.shipped, .soldOut, .failed, .stuck].contains(step) }
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .place(let item, let cents, let customer, let reply):
             guard step == .new else { return reply() }
@@ -63,7 +63,7 @@ private struct Stock: DurableBehavior {
     enum Message: Codable { case reserve(order: String), putBack }
     var count = 50
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         guard case .reserve(let order) = message else { return count += 1 }
         try turn.send(.reserved(count > 0), to: Order.self, key: order)
         if count > 0 { count -= 1 }
@@ -113,7 +113,7 @@ private struct History: DurableBehavior {
     enum Message: Codable { case add(String) }
     var count = 0
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         try turn.send(message, to: HistoryPage.self, key: "\(turn.key)/\(count / 100)")
         count += 1
     }
@@ -123,7 +123,7 @@ private struct HistoryPage: DurableBehavior {
     static let kind = "history-page"
     var orders: [String] = []
 
-    mutating func receive(_ message: consuming History.Message, _ turn: inout Turn<Self>) {
+    mutating func receive(_ message: History.Message, _ turn: inout Turn<Self>) {
         if case .add(let order) = message { orders.append(order) }
     }
 }
@@ -249,7 +249,7 @@ private struct Address: DurableBehavior {
     enum Message: Codable { case claim(member: String, Reply<Bool>) }
     var member: String?
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
         guard case .claim(let claimant, let reply) = message else { return }
         if member == nil {
             member = claimant
@@ -264,7 +264,7 @@ private struct Member: DurableBehavior {
     enum Message: Codable { case add(address: String) }
     var addresses: [String] = []
 
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
+    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) {
         if case .add(let address) = message { addresses.append(address) }
     }
 }
