@@ -93,7 +93,7 @@ protocol Partners: Sendable {
 nonisolated func openShop(on cluster: ActorCluster, _ partners: some Partners) throws {
     try cluster.host(Order.self)
     try cluster.host(Stock.self)
-    try cluster.run(Charge.self, limit: 16, timeout: .seconds(5), attempts: 3) { job, attempt in
+    try cluster.run(Charge.self, timeout: .seconds(5), attempts: 3) { job, attempt in
         try await partners.charge(job.cents, order: job.order, key: attempt.key)
     }
     try cluster.run(Ship.self, attempts: 10) { job, attempt in

@@ -7,7 +7,7 @@ extension ActorCluster {
     /// capacity.
     ///
     /// ```swift
-    /// try cluster.run(Charge.self, limit: 16, timeout: .seconds(5), attempts: 3) { job, attempt in
+    /// try cluster.run(Charge.self, timeout: .seconds(5), attempts: 3) { job, attempt in
     ///     try await partners.charge(job.cents, order: job.order, key: attempt.key)
     /// }
     /// ```

@@ -27,7 +27,7 @@ struct Account: DurableBehavior {
 let system = ActorSystem("bank")
 let cluster = try await ActorCluster(directory: "bank-data", in: system)
 let accounts = try cluster.host(Account.self)
-let paid = try await accounts.ask("ann", timeout: .seconds(30)) { .pay(10, to: "bob", $0) }
-let left = try await accounts.ask("ann", timeout: .seconds(30)) { .balance($0) }
+let paid = try await accounts.ask("ann") { .pay(10, to: "bob", $0) }
+let left = try await accounts.ask("ann") { .balance($0) }
 print(paid, left)  // true 90, and true 80 in the next run
 await system.shutdown()

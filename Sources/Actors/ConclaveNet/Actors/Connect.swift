@@ -32,7 +32,7 @@ extension ActorSystem {
     /// ```swift
     /// var options = SpawnOptions(restart: .permanent, backoff: RestartBackoff(.milliseconds(100), upTo: .seconds(10)))
     /// options.restartsWithoutLimit = true
-    /// try system.connect(toHost: HostAddress("localhost:\(port)"), timeout: .seconds(5), options: options) {
+    /// try system.connect(toHost: HostAddress("localhost:\(port)"), options: options) {
     ///     Subscriber(connection: $0, deliver: deliver)
     /// }
     /// ```

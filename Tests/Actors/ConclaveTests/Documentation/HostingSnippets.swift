@@ -12,7 +12,7 @@ enum HostingArticle {
         let system: ActorSystem
 
         func run() async throws {
-            try await cancelWhenGracefulShutdown { try await system.run(shutdownWithin: .seconds(30)) }
+            try await cancelWhenGracefulShutdown { try await system.run() }
         }
     }
 

@@ -23,7 +23,7 @@ private enum Readme {
         let system = ActorSystem("bank")
         let account = try system.spawn("alice") { Account() }
         account.send(.deposit(10))
-        print(try await account.ask(timeout: .seconds(30)) { .balance($0) })  // 10
+        print(try await account.ask { .balance($0) })  // 10
         await system.shutdown()
     }
 
@@ -40,12 +40,12 @@ private enum Readme {
 
     static func supervised(print: (Any) -> Void) async throws {
         let system = ActorSystem("office")
-        let (_, tickets) = try system.spawnSupervisor("desk", strategy: .oneForOne) { context in
+        let (_, tickets) = try system.spawnSupervisor("desk") { context in
             try context.spawn("tickets") { Tickets() }
         }
         var answers: [String] = []
         for _ in 1...4 {
-            let number: Int? = try? await tickets.ask(timeout: .seconds(30)) { $0 }
+            let number: Int? = try? await tickets.ask { $0 }
             answers.append(number?.description ?? "failed")
         }
         print(answers)  // ["1", "2", "failed", "1"]
@@ -57,7 +57,7 @@ private enum Readme {
         let scores = Agent([3, 1], in: system)
         scores.send { $0.append(2) }
         scores.send { $0.sort() }
-        print(try await scores.get(timeout: .seconds(30)))  // [1, 2, 3]
+        print(try await scores.get())  // [1, 2, 3]
         await system.shutdown()
     }
 }

@@ -99,7 +99,7 @@ private protocol Partners: Sendable {
 private nonisolated func openShop(on cluster: ActorCluster, _ partners: some Partners) throws {
     try cluster.host(Order.self)
     try cluster.host(Stock.self)
-    try cluster.run(Charge.self, limit: 16, timeout: .seconds(5), attempts: 3) { job, attempt in
+    try cluster.run(Charge.self, timeout: .seconds(5), attempts: 3) { job, attempt in
         try await partners.charge(job.cents, order: job.order, key: attempt.key)
     }
     try cluster.run(Ship.self, attempts: 10) { job, attempt in
@@ -356,7 +356,7 @@ private struct Member: DurableBehavior {
                 steps.append(order.step)
                 if order.isFinished { break }
             }
-            let order = try await cluster.wait(for: Order.self, key: "17", timeout: .seconds(30)) { $0.isFinished }
+            let order = try await cluster.wait(for: Order.self, key: "17") { $0.isFinished }
             #expect(steps.suffix(2) == [.shipping, .shipped] && order.step == .shipped)
             let refused = try await cluster.wait(for: Order.self, key: "3", timeout: .seconds(60)) { $0.isFinished }
             #expect(refused.step == .failed && partners.refunds.withLock { $0 == [refused.chargeKey] })

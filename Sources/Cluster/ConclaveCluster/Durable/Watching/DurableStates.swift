@@ -20,7 +20,7 @@ extension ActorCluster {
     /// Waits for a committed state of a durable actor that meets a condition. Works on every server.
     ///
     /// ```swift
-    /// let order = try await cluster.wait(for: Order.self, key: "17", timeout: .seconds(30)) { $0.isFinished }
+    /// let order = try await cluster.wait(for: Order.self, key: "17") { $0.isFinished }
     /// ```
     ///
     /// The current state counts too. States may be skipped, so wait for a condition that stays true. The call continues
