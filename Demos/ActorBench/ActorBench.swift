@@ -1,5 +1,6 @@
 // Measures the same work on Conclave's actors, Swift's actors, AsyncStream and dispatch queues in one run.
 // Scripts/bench/against-release also builds this folder with the last release, so use only what that release offers.
+// It leaves out the folder Features.
 
 @main
 struct ActorBench {
@@ -11,10 +12,17 @@ struct ActorBench {
             complain("actor-bench: \(error.text)\n\n\(Options.usage)")
         }
         if options.wantsHelp { return print(Options.usage) }
-        let chosen = Benchmark.all.filter(options.wants)
+        let chosen = (options.wantsFeatures ? Benchmark.features : Benchmark.all).filter(options.wants)
         guard !chosen.isEmpty else { complain("actor-bench: there is no such benchmark\n\n\(Options.usage)") }
+        var lastTitle: String?
         for benchmark in chosen {
-            Report.show(benchmark, try await measure(benchmark, options), asJSON: options.isJSON)
+            let measurements = try await measure(benchmark, options)
+            if options.wantsFeatures, !options.isJSON, measurements.count == 2 {
+                Report.showRow(benchmark, measurements[0], plain: measurements[1], titled: benchmark.title != lastTitle)
+            } else {
+                Report.show(benchmark, measurements, asJSON: options.isJSON)
+            }
+            lastTitle = benchmark.title
         }
     }
 
@@ -27,7 +35,8 @@ struct ActorBench {
         if !benchmark.needsFreshProcess {
             for measurement in measurements {
                 let operations = benchmark.operations(of: measurement.contender, options.scale)
-                _ = try await measurement.contender.run(max(operations / 10, benchmark.granularity))
+                let units = max(operations / 10 / benchmark.granularity, 1)
+                _ = try await measurement.contender.run(units * benchmark.granularity)
             }
         }
         for _ in 0..<options.runs {

@@ -19,6 +19,7 @@ struct Options {
     var runs = 5
     var scale = Scale.full
     var isJSON = false
+    var wantsFeatures = false
     var wantsHelp = false
 
     init(_ arguments: some Sequence<String>) throws(UsageError) {
@@ -35,6 +36,7 @@ struct Options {
                     throw UsageError(text: "--runs takes a number above 0, not \"\(text)\"")
                 }
                 givenRuns = number
+            case "--features": wantsFeatures = true
             case "--quick": scale = .quick
             case "--json": isJSON = true
             case "--help", "-h": wantsHelp = true
@@ -61,10 +63,12 @@ struct Options {
                 "  \(name) \(benchmark.title)\n  \(String(repeating: " ", count: 15)) on \(benchmark.implementations)"
         }
         return """
-            usage: actor-bench [--filter TEXT | --bench NAME] [--impl NAME] [--runs N] [--json] [--quick]
+            usage: actor-bench [--features] [--filter TEXT | --bench NAME] [--impl NAME] [--runs N] [--json] [--quick]
 
             Runs each benchmark on each implementation, taking turns, and prints the median of N runs.
 
+              --features     instead of the benchmarks below: each way to send, ask, wait or look up, beside the
+                             same work with plain sends. A name is FEATURE/PAYLOAD/SIZE, such as topic/struct/1000
               --filter TEXT  only benchmarks with TEXT in their name
               --bench NAME   only the benchmark of that name
               --impl NAME    only this implementation

@@ -18,6 +18,18 @@ enum Report {
         fflush(nil)  // otherwise a pipe shows everything only at the end
     }
 
+    /// Prints a feature in one line. Its cost is the median of the ratios within each pair of runs.
+    static func showRow(_ benchmark: Benchmark, _ feature: Measurement, plain: Measurement, titled: Bool) {
+        func line(_ name: String, _ cells: [String]) -> String {
+            "  " + name.padded(to: 36) + cells.map { $0.leftPadded(to: 10) }.joined()
+        }
+        if titled { print("\(benchmark.title)\n\(line("", ["ns", "plain ns", "cost"]))") }
+        let costs = zip(plain.values, feature.values).map { $0 / $1 }.sorted()
+        let figures = [1e9 / feature.median, 1e9 / plain.median, costs[costs.count / 2]]
+        print(line(benchmark.name, figures.map { decimal($0, 1) }))
+        fflush(nil)
+    }
+
     private static func json(_ benchmark: Benchmark, _ implementation: String, _ value: Double) -> String {
         let key =
             switch benchmark.unit {

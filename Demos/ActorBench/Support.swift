@@ -29,6 +29,9 @@ final class Latch: Sendable {
 
     init(_ count: Int) { missing = Atomic(count) }
 
+    /// Adds to the missing arrivals, before the latch opens.
+    func expect(_ count: Int) { missing.add(count, ordering: .acquiringAndReleasing) }
+
     func arrive() {
         guard missing.subtract(1, ordering: .acquiringAndReleasing).newValue == 0 else { return }
         waiting.withLock { $0.take() }?.resume()

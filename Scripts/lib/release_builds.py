@@ -5,7 +5,7 @@ import os
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from cluster import ROOT, CheckFailed, OutOfTime, ToolMissing, check, require_tool, say
@@ -30,12 +30,18 @@ def sources() -> Path:
     return folder
 
 
-def build_release(product: str, own_folder: str | None = None) -> str:
-    """Builds a product of the last release. The sources in `own_folder` come from this checkout instead."""
+def build_release(product: str, own_folder: str | None = None, stand_ins: Mapping[str, str] | None = None) -> str:
+    """Builds a product of the last release. The sources in `own_folder` come from this checkout instead.
+
+    `stand_ins` has Swift code that replaces a folder within it, for what the release cannot compile.
+    """
     folder = sources()
     if own_folder:
         shutil.rmtree(folder / own_folder)
         shutil.copytree(Path(ROOT, own_folder), folder / own_folder)
+        for name, code in (stand_ins or {}).items():
+            shutil.rmtree(folder / own_folder / name)
+            (folder / own_folder / f"{name}.swift").write_text(code)
     say(f"building {product} with release {LAST_RELEASE}")
     command = [require_tool("swift"), "build", "-c", "release", "-debug-info-format", "none", "--product", product]
     done = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, text=True, check=False)

@@ -69,6 +69,30 @@ import Testing
         #expect(lines.count { $0.contains("conclave / ") } == 3)
     }
 
+    @Test("each feature runs beside plain sends, with two payloads and two sizes")
+    func features() throws {
+        let output = try run("--features", "--quick", "--json")
+        let lines = try output.text.split(separator: "\n").map {
+            try JSONDecoder().decode(Line.self, from: Data($0.utf8))
+        }
+        #expect(output.status == 0, "\(output.errors)")
+        let features = Dictionary(grouping: lines) { $0.bench.prefix { $0 != "/" } }
+        #expect(Set(features.keys).isSuperset(of: ["topic", "when-room", "stash", "ask", "timer-after", "monitor"]))
+        for (name, rows) in features {
+            #expect(Set(rows.map(\.bench)).count == 4, "\(name)")
+            #expect(rows.count == 8 && rows.count { $0.impl == "plain" } == 4, "\(name)")
+        }
+    }
+
+    @Test("the table of features has one line for each row, with both times and the cost")
+    func tableOfFeatures() throws {
+        let output = try run("--features", "--quick", "--filter", "group-leave/number")
+        let rows = output.text.split(separator: "\n").dropFirst(2).map { $0.split(separator: " ") }
+        #expect(output.status == 0)
+        #expect(rows.map(\.first) == ["group-leave/number/1", "group-leave/number/1000"])
+        for row in rows { #expect(row.compactMap { Double($0) }.count == 3) }
+    }
+
     @Test("a filter without a match is a usage error that lists the benchmarks")
     func usage() throws {
         for arguments in [["--filter", "no such"], ["--runs", "0"], ["--nonsense"], ["--filter"]] {
