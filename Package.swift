@@ -383,6 +383,11 @@ let package = Package(
             path: "Tests/Programs/SocketLoad"
         ),
         .executableTarget(name: "EchoLoad", dependencies: ["ConclaveNet"], path: "Tests/Programs/EchoLoad"),
+        .executableTarget(
+            name: "LineServers",
+            dependencies: ["Conclave", "ConclaveNet"],
+            path: "Tests/Programs/LineServers"
+        ),
         .executableTarget(name: "TrimLoad", dependencies: ["Conclave"], path: "Tests/Programs/TrimLoad"),
         .executableTarget(name: "SeedLoad", dependencies: ["ConclaveSimulation"], path: "Tests/Programs/SeedLoad"),
         .executableTarget(

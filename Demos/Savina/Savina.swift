@@ -1,5 +1,6 @@
 // Fifteen benchmarks after the Savina suite (Imam and Sarkar, 2014). The programs in
 // Scripts/peers/savina send the same messages. README.md lists the differences from the original.
+// The program also runs the operations of Everyday.swift.
 
 import Conclave
 import Foundation
@@ -18,10 +19,10 @@ struct Tally: Behavior {
 
 @main enum Savina {
     /// How a benchmark starts, how many numbers it reports, and their correct sum.
-    typealias Benchmark = (start: (ActorSystem, Results) throws -> Void, reports: Int, sum: Int)
+    typealias Benchmark = (start: Start, reports: Int, sum: Int)
 
     static func main() async throws {
-        let benchmarks: [String: Benchmark] = [
+        let suite: [String: Benchmark] = [
             "throughput": (Sink.start, Sink.actors, Sink.actors * Sink.messages),
             "creation": (OneShot.start, OneShot.actors, OneShot.actors),
             "fibonacci": (Fibonacci.start, 1, 317_811),
@@ -40,16 +41,17 @@ struct Tally: Behavior {
             "quicksort": (Sorter.start, 1, Sorter.values),
             "tree": (Root.start, 1, Node.nodes),
         ]
+        let benchmarks = suite.merging(everyday) { first, _ in first }
         guard let name = CommandLine.arguments.dropFirst().first, let (start, reports, expected) = benchmarks[name]
         else {
             print("usage: savina \(benchmarks.keys.sorted().joined(separator: "|"))")
             exit(2)
         }
-        let system = ActorSystem("savina")
+        let system = ActorSystem("savina", failureOutput: name == "restarts" ? .none : .standardError)
         let total = try Probe<Int>(in: system)
         let results = try system.spawn { Tally(total: total.ref, missing: reports) }
         let begin = ContinuousClock.now
-        try start(system, results)
+        try await start(system, results)
         let sum = try await total.next(within: .seconds(100))
         let seconds = begin.duration(to: .now) / .seconds(1)
         print(sum == expected ? "\(name) \(seconds)" : "\(name): the result is \(sum), not \(expected)")

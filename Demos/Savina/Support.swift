@@ -5,6 +5,9 @@ import Conclave
 /// Receives the numbers whose sum is a benchmark's result.
 typealias Results = ActorRef<Int>
 
+/// Starts a benchmark.
+typealias Start = (ActorSystem, Results) async throws -> Void
+
 /// Xorshift, the same in all three languages.
 struct Random {
     var state: UInt32

@@ -679,11 +679,13 @@ func tree(results chan<- int) {
 	}
 }
 
-// How each benchmark starts, how many numbers it reports, and their correct sum.
-var benchmarks = map[string]struct {
+// How a benchmark starts, how many numbers it reports, and their correct sum.
+type program struct {
 	start        func(results chan<- int)
 	reports, sum int
-}{
+}
+
+var benchmarks = map[string]program{
 	"throughput":   {throughput, sinks, sinks * sinkMessages},
 	"creation":     {creation, oneShots, oneShots},
 	"fibonacci":    {fibonacci, 1, 317_811},
@@ -704,6 +706,9 @@ var benchmarks = map[string]struct {
 func main() {
 	name := os.Args[len(os.Args)-1]
 	benchmark, isKnown := benchmarks[name]
+	if !isKnown {
+		benchmark, isKnown = everyday[name]
+	}
 	if !isKnown {
 		fmt.Println("usage: savina NAME")
 		os.Exit(2)
