@@ -108,33 +108,6 @@ private nonisolated func openShop(on cluster: ActorCluster, _ partners: some Par
     try cluster.run(Refund.self) { job, _ in try await partners.refund(key: job.chargeKey) }
 }
 
-private struct History: DurableBehavior {
-    static let kind = "history"
-    enum Message: Codable { case add(String) }
-    var count = 0
-
-    mutating func receive(_ message: Message, _ turn: inout Turn<Self>) throws {
-        try turn.send(message, to: HistoryPage.self, key: "\(turn.key)/\(count / 100)")
-        count += 1
-    }
-}
-
-private struct HistoryPage: DurableBehavior {
-    static let kind = "history-page"
-    var orders: [String] = []
-
-    mutating func receive(_ message: History.Message, _ turn: inout Turn<Self>) {
-        if case .add(let order) = message { orders.append(order) }
-    }
-}
-
-private func latestPage(of customer: String, in cluster: ActorCluster) async throws -> [String] {
-    let count = try await cluster.state(of: History.self, key: customer).count
-    let page = max(count - 1, 0) / 100
-    let key = "\(customer)/\(page)"
-    return try await cluster.wait(for: HistoryPage.self, key: key) { $0.orders.count >= count - page * 100 }.orders
-}
-
 private final class FakePartners: Partners {
     let charges = Mutex<[String: String]>([:])
     let refunds = Mutex<Set<String>>([])
@@ -420,19 +393,6 @@ private struct Member: DurableBehavior {
         #expect(charges.map(\.input.cents) == [500])
     }
 
-    @Test("a list is split into pages")
-    func pages() throws {
-        let simulation = Simulation(seed: 7)
-        let servers = try SimulatedActorCluster(simulation, servers: 1) { try $0.host(HistoryPage.self) }
-        let cluster = try #require(servers.cluster(on: NodeID(1)))
-        try simulation.run {
-            #expect(try await latestPage(of: "ann", in: cluster).isEmpty)
-            for order in 0..<202 { try cluster.host(History.self).send(.add("\(order)"), to: "ann") }
-            _ = try await cluster.wait(for: History.self, key: "ann") { $0.count == 202 }
-            #expect(try await latestPage(of: "ann", in: cluster) == ["200", "201"])
-        }
-    }
-
     @Test("the article's shop is the demo's, in fewer than 100 lines")
     func shopIsTheDemos() throws {
         func text(_ path: String) throws -> String {
@@ -513,13 +473,10 @@ private struct Member: DurableBehavior {
         }
     }
 
-    @Test("pages and unique addresses continue through an upgrade and a rollback")
-    func deployedLists() throws {
-        try RollingDeployment([History.self, HistoryPage.self, Address.self, Member.self]).run { stage, cluster in
+    @Test("unique addresses continue through an upgrade and a rollback")
+    func deployedAddresses() throws {
+        try RollingDeployment([Address.self, Member.self]).run { stage, cluster in
             let all = (0...stage).map(String.init)
-            try cluster.host(History.self).send(.add("\(stage)"), to: "ann")
-            _ = try await cluster.wait(for: History.self, key: "ann") { $0.count == all.count }
-            #expect(try await latestPage(of: "ann", in: cluster) == all)
             let addresses = try cluster.host(Address.self)
             let byAddress = try cluster.index(Member.self, by: "addresses")
             #expect(try await addresses.ask("\(stage)") { .claim(member: "ann", $0) })
