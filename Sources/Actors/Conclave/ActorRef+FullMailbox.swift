@@ -45,8 +45,14 @@ extension ActorRef {
     ///   before it ends; the message becomes a dead letter. `CancellationError` if the mailbox is bounded and the task
     ///   is cancelled first, or if the caller is an abandoned handler; the message is lost. `RemoteError` if the
     ///   message cannot travel to another server, and `ClusterError` if durable actors cannot take it.
-    @inlinable
+    @inlinable @inline(__always)
     public func sendWhenRoom(_ message: consuming sending Message) async throws {
-        try await cell.sendWhenRoom(Transferred(makeNode(message)))
+        if let pending = try beginSend(message) { try await pending.finish() }
+    }
+
+    /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
+    @inlinable @inline(never)
+    func beginSend(_ message: consuming sending Message) throws -> PendingSend? {
+        try cell.beginSend(makeNode(message))
     }
 }

@@ -18,18 +18,25 @@ extension ActorRef {
     ///
     /// The mappings that a keyed actor makes of itself or of its `KeyedActors` also replace those of its key's earlier
     /// actors.
+    @inlinable
     public func mapping<Other>(
         _ type: Other.Type = Other.self,
         _ transform: @escaping @Sendable (Other) -> sending Message
     ) -> ActorRef<Other> {
-        let original = cell.resolved
-        let mapping = Mapping(to: original) { message, wait, end in
+        mapped { message, wait, end in
             let message = message.assumingMemoryBound(to: Other.self).pointee
             guard let end else { return makeNode(transform(message), awaitedBy: wait) }
             return withUnsafePointer(to: transform(message)) { cell.convert($0, wait, end) }
         }
+    }
+
+    @usableFromInline
+    func mapped<Other>(_ convert: @escaping Mapping.Convert) -> ActorRef<Other> {
+        let original = cell.resolved
         let parent = original.parent ?? original
-        return ActorRef<Other>(parent.makeStandIn(for: Other.self, original.label, mapping: mapping))
+        return ActorRef<Other>(
+            parent.makeStandIn(for: Other.self, original.label, mapping: Mapping(to: original, convert))
+        )
     }
 
     /// `offer` for a mapped reference, which cannot get the caller's message back out of a node.
@@ -44,11 +51,12 @@ extension ActorRef {
 }
 
 /// Makes the nodes of a mapped reference. They hold messages of the original actor, and go to its cell.
+@usableFromInline
 final class Mapping: @unchecked Sendable {
     // SAFETY: `convert` changes only in `deinit`. Its first argument points to a message of the mapped reference.
-    typealias Convert = @Sendable (UnsafeRawPointer, HandlerWait?, _ end: End?) -> NodePointer
+    @usableFromInline typealias Convert = @Sendable (UnsafeRawPointer, HandlerWait?, _ end: End?) -> NodePointer
     /// Makes the node from the original actor's message, in place of that actor.
-    typealias End = (UnsafeRawPointer, HandlerWait?) -> NodePointer
+    @usableFromInline typealias End = (UnsafeRawPointer, HandlerWait?) -> NodePointer
 
     /// Never a mapped cell itself.
     let original: ActorCell
@@ -56,7 +64,7 @@ final class Mapping: @unchecked Sendable {
     let maker: (cell: ActorCell, incarnation: UInt32)?
     /// Set if the reference stands for a key of `original`, which has joined as `member`: see `Membership`.
     let keyed: (record: KeyRecord, member: ActorCell)?
-    fileprivate private(set) var convert: Convert?
+    @exclusivity(unchecked) fileprivate private(set) var convert: Convert?
 
     init(to original: ActorCell, keyed: (record: KeyRecord, member: ActorCell)? = nil, _ convert: @escaping Convert) {
         self.original = original
@@ -83,6 +91,7 @@ extension ActorCell {
     }
 
     /// Applies this reference's mappings, if any, and passes the result to `end`.
+    @usableFromInline
     func convert(_ message: UnsafeRawPointer, _ wait: HandlerWait?, _ end: @escaping Mapping.End) -> NodePointer {
         mapping?.convert?(message, wait, end) ?? end(message, wait)
     }

@@ -14,24 +14,27 @@ internal import Synchronization
 /// **Looking up and sending are two steps.** If the actor ends in between, a message becomes a dead letter and an ask
 /// fails with `noProcess`. A reference never changes to another actor with the same name.
 public final class Registry: @unchecked Sendable {
-    // SAFETY: `entries` and `groups` are only accessed under `lock`.
+    // SAFETY: `entries` and `groups` are only accessed under `lock`, so they need no exclusivity checks.
 
-    struct Entry {
+    @usableFromInline typealias Shared = any AnyObject & Sendable
+
+    private struct Entry {
         let cell: ActorCell
         let watch: Watch
         /// False until the actor that took the name has started.
         var isVisible: Bool
-        /// The `Agent`, if the actor is one.
-        let agent: (any Sendable)?
+        /// A `NamedAgent`, if the actor is an agent.
+        let agent: Shared?
     }
     private struct GroupKey: Hashable {
         let name: String
         let message: ObjectIdentifier
     }
 
-    private let lock = SpinLock()
-    private var entries: [String: Entry] = [:]
-    private var groups: [GroupKey: AnyObject] = [:]
+    /// Caches what `lookup` has found.
+    private let lock = ShardedLock(cache: [String: (cell: ActorCell, messageType: Any.Type)]())
+    @exclusivity(unchecked) private var entries: [String: Entry] = [:]
+    @exclusivity(unchecked) private var groups: [GroupKey: Shared] = [:]
 
     init() {}
 
@@ -50,63 +53,83 @@ public final class Registry: @unchecked Sendable {
     /// Removes a name from the actor that has it, if any.
     public func unregister(_ name: String) {
         if ThreadState.current.isDiscarding { return }
-        lock.withLock { entries.removeValue(forKey: name) }?.watch.cancel()
+        change(name) { entries.removeValue(forKey: name) }?.watch.cancel()
     }
 
     /// Returns the actor with this name, or nil if no actor has it or the message type differs.
     public func lookup<Message>(_ name: String, of message: Message.Type = Message.self) -> ActorRef<Message>? {
-        guard let cell = visibleEntry(name)?.cell, cell.header.pointee.runtime.messageType == message else {
-            return nil
+        defer { SimulatedEffect.record(.shares) }
+        let cell: ActorCell? = lock.read { cache in
+            if let found = cache[name] { return found.messageType == message ? found.cell : nil }
+            guard let entry = entries[name], entry.isVisible else { return nil }
+            let type = entry.cell.header.pointee.runtime.messageType
+            cache[name] = (entry.cell, type)
+            return type == message ? entry.cell : nil
         }
+        guard let cell else { return nil }
         return ActorRef(cell)
     }
 
-    func visibleEntry(_ name: String) -> Entry? {
+    /// An agent's name is visible at once.
+    @usableFromInline
+    func anyAgent(_ name: String) -> Shared? {
         defer { SimulatedEffect.record(.shares) }
-        let entry = lock.withLock { entries[name] }
-        return entry?.isVisible == true ? entry : nil
+        return lock.read { _ in entries[name]?.agent }
     }
 
     /// All names, sorted.
-    public var names: [String] { lock.withLock { entries.filter(\.value.isVisible) }.keys.sorted() }
+    public var names: [String] { lock.read { _ in entries }.filter(\.value.isVisible).keys.sorted() }
 
     /// Returns the group with this name and message type, which is created on first use and never removed.
+    @inlinable
     public func group<Message>(_ name: String, of message: Message.Type = Message.self) -> Group<Message> {
+        unsafeDowncast(group(name, message) { Group<Message>() }, to: Group<Message>.self)
+    }
+
+    @usableFromInline
+    func group(_ name: String, _ message: Any.Type, make: () -> Shared) -> Shared {
         let key = GroupKey(name: name, message: ObjectIdentifier(message))
-        lock.lock()
-        defer { lock.unlock() }
-        if let group = groups[key] { return unsafeDowncast(group, to: Group<Message>.self) }
-        let made = Group<Message>()
-        groups[key] = made
-        return made
+        if let group = lock.read({ _ in groups[key] }) { return group }
+        let made = make()
+        return lock.write {
+            if let group = groups[key] { return group }
+            groups[key] = made
+            return made
+        }
     }
 
     // MARK: Adding and removing
 
-    func add(_ name: String, _ cell: ActorCell, isVisible: Bool, agent: (any Sendable)? = nil) throws(RegistryError) {
+    func add(_ name: String, _ cell: ActorCell, isVisible: Bool, agent: Shared? = nil) throws(RegistryError) {
         defer { SimulatedEffect.record(.shares) }
         // If the actor ends during or after this check, the watch below removes the name.
         if cell.isKnownToHaveEnded { throw .ended }
         let watch = CallbackWatch(target: cell, comesFirst: true) { [weak self, unowned cell] _ in
             _ = self?.remove(name, cell)
         }
-        lock.lock()
-        let previous = entries[name]
-        if let holder = previous?.cell, holder === cell || !holder.isInterchangeable(with: cell) {
-            lock.unlock()
-            if holder === cell { return }
-            throw .nameTaken(name)
+        let (previous, isAdded) = change(name) {
+            let previous = entries[name]
+            if let holder = previous?.cell, holder === cell || !holder.isInterchangeable(with: cell) {
+                return (previous, false)
+            }
+            let isVisible = isVisible || previous?.isVisible == true
+            entries[name] = Entry(cell: cell, watch: watch, isVisible: isVisible, agent: agent)
+            return (previous, true)
         }
-        let isVisible = isVisible || previous?.isVisible == true
-        entries[name] = Entry(cell: cell, watch: watch, isVisible: isVisible, agent: agent)
-        lock.unlock()
+        if previous?.cell === cell { return }
+        guard isAdded else { throw .nameTaken(name) }
         previous?.watch.cancel()
         watch.begin()
     }
 
+    private func change<Result>(_ name: String, _ body: () -> Result) -> Result {
+        // The entry retains a cached actor, so this releases none under the lock.
+        lock.write(invalidate: { if !$0.isEmpty { $0[name] = nil } }, body)
+    }
+
     /// Makes names visible after the actor that took them has started.
     func show(_ names: [String], of cell: ActorCell) {
-        lock.withLock { for name in names where entries[name]?.cell === cell { entries[name]?.isVisible = true } }
+        lock.write { for name in names where entries[name]?.cell === cell { entries[name]?.isVisible = true } }
     }
 
     /// Removes names after the start of the actor that took them has failed.
@@ -116,7 +139,7 @@ public final class Registry: @unchecked Sendable {
 
     /// Returns the entry, so that it is released outside the lock: that may run a `deinit`.
     private func remove(_ name: String, _ cell: ActorCell) -> Entry? {
-        lock.withLock { entries[name]?.cell === cell ? entries.removeValue(forKey: name) : nil }
+        change(name) { entries[name]?.cell === cell ? entries.removeValue(forKey: name) : nil }
     }
 }
 

@@ -29,6 +29,7 @@ public struct Reply<Value>: Sendable {
     @usableFromInline let token: ReplyToken
 
     @inlinable init(_ promise: AskPromise) { token = ReplyToken(promise) }
+    @inlinable init(_ token: ReplyToken) { self.token = token }
 
     /// Replies by moving the value to the asker.
     ///

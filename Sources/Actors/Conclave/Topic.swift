@@ -11,53 +11,13 @@ internal import Synchronization
 /// Each subscriber gets the events of one publisher in the order published. `publish` never waits. An event goes to an
 /// actor's mailbox, subject to its capacity, or into the buffer of a sequence.
 public final class Topic<Event: Sendable>: @unchecked Sendable {
-    // SAFETY: the variables are only accessed under `lock`.
-
-    private enum Subscriber {
-        case actor(ActorSubscriber)
-        case sequence(AsyncStream<Event>.Continuation, dropped: DroppedCount)
-        case handler(@Sendable (Event) -> Void)
-
-        var actor: ActorSubscriber? { if case .actor(let actor) = self { actor } else { nil } }
-
-        func deliver(_ event: Event) {
-            switch self {
-            case .actor(let actor): actor.send(event)
-            case .handler(let handler): handler(event)
-            case .sequence(let continuation, let dropped):
-                if case .dropped = continuation.yield(event) { dropped.up() }
-            }
-        }
-    }
-
-    private final class ActorSubscriber {
-        let watch: Watch
-        /// The reference that has subscribed, or the actor of the key that it stands for. Nil if the key is unknown.
-        let cell: ActorCell?
-        let id: ObjectIdentifier
-        let send: @Sendable (Event) -> Void
-        /// Like `send`, but leaves the sending to the caller. The second argument asks for the delivery's key.
-        let prepare: @Sendable (Event, Bool) -> Delivery?
-
-        init<Message>(
-            _ membership: Membership<Message>,
-            as cell: ActorCell?,
-            id: ObjectIdentifier,
-            _ message: @escaping @Sendable (Event) -> sending Message?
-        ) {
-            watch = membership.watch
-            self.cell = cell
-            self.id = id
-            send = { if let message = message($0) { membership.send(message) } }
-            prepare = { event, needsKey in message(event).map { Delivery($0, to: membership, needsKey: needsKey) } }
-        }
-    }
+    // SAFETY: the variables are only accessed under `lock`, so they need no exclusivity checks.
 
     private let lock = SpinLock()
-    private var entries = OrderedEntries<Subscriber>()
+    @exclusivity(unchecked) private var entries = OrderedEntries<Subscriber>()
     private var mapped = MappedMembers()
     /// How many subscriptions belong to no known key. Two of those may lead to the same key.
-    private var unownedCount = 0
+    @exclusivity(unchecked) private var unownedCount = 0
     private var isFinished = false
     /// Lets publishers skip making an event when there are no subscribers.
     private let subscribers = Atomic<Int>(0)
@@ -76,8 +36,13 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     public func publish(_ event: Event) {
         guard hasSubscribers, !ThreadState.current.isDiscarding else { return }
         let (current, mayOverlap) = snapshot
-        guard mayOverlap else { return deliver(event, to: current) }
-        for delivery in prepare(event, for: current, mayOverlap: true) { delivery.send() }
+        withUnsafePointer(to: event) { event in
+            if mayOverlap {
+                for delivery in current.prepare(event, mayOverlap: true) { delivery.send() }
+            } else {
+                for subscriber in current { subscriber.deliver(event) }
+            }
+        }
     }
 
     /// Like `publish`, but waits for room in the mailbox of each subscribed actor, so the slowest one sets the pace.
@@ -89,38 +54,11 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     /// It follows the rules of `Group.broadcastWhenRoom`. It does not wait for a task that iterates over `events`.
     nonisolated(nonsending) public func publishWhenRoom(_ event: Event) async throws {
         let (current, mayOverlap) = snapshot
-        try await Delivery.sendWhenRoom(prepare(event, for: current, mayOverlap: mayOverlap))
+        try await Delivery.sendWhenRoom(withUnsafePointer(to: event) { current.prepare($0, mayOverlap: mayOverlap) })
     }
 
-    private func deliver(_ event: Event, to subscribers: OrderedEntries<Subscriber>) {
-        for subscriber in subscribers.all { subscriber.deliver(event) }
-    }
-
-    private var snapshot: (entries: OrderedEntries<Subscriber>, mayOverlap: Bool) {
-        lock.withLock { (entries, unownedCount > 1) }
-    }
-
-    /// Returns the messages for actors, and delivers the event to the other subscribers.
-    ///
-    /// Never inlined: a task may resume on another thread, and the compiler must not reuse the old thread's state.
-    @inline(never)
-    private func prepare(_ event: Event, for subscribers: OrderedEntries<Subscriber>, mayOverlap: Bool) -> [Delivery] {
-        var deliveries: [Delivery] = []
-        var places: [KeyID: Int] = [:]
-        for subscriber in subscribers.all {
-            guard let actor = subscriber.actor else {
-                if !ThreadState.current.isDiscarding { subscriber.deliver(event) }
-                continue
-            }
-            guard let delivery = actor.prepare(event, mayOverlap && actor.cell == nil) else { continue }
-            if let place = delivery.key.flatMap({ places[$0] }) {
-                deliveries[place] = delivery
-            } else {
-                if let key = delivery.key { places[key] = deliveries.count }
-                deliveries.append(delivery)
-            }
-        }
-        return deliveries
+    private var snapshot: (subscribers: OrderedEntries<Subscriber>.All, mayOverlap: Bool) {
+        lock.withLock { (entries.all, unownedCount > 1) }
     }
 
     /// The number of subscribed actors, sequences and handlers.
@@ -142,10 +80,27 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     /// - Parameters:
     ///   - actor: receives the messages.
     ///   - message: makes the message, on the publisher's thread; nil skips the event.
+    @inlinable
     public func subscribe<Message>(
         _ actor: ActorRef<Message>,
         _ message: @escaping @Sendable (Event) -> sending Message?
     ) {
+        add(actor) { membership in
+            let deliver: Subscriber.Deliver = { event in
+                if let message = message(event.assumingMemoryBound(to: Event.self).pointee) { membership.send(message) }
+            }
+            let prepare: Subscriber.Prepare = { event, needsKey in
+                guard let message = message(event.assumingMemoryBound(to: Event.self).pointee) else { return nil }
+                var delivery = Delivery(to: membership, Delivery.nodeMaker(message))
+                if needsKey { delivery.findKey(of: message) }
+                return delivery
+            }
+            return (deliver, prepare)
+        }
+    }
+
+    @usableFromInline
+    func add<Message>(_ actor: ActorRef<Message>, _ make: (Membership) -> (Subscriber.Deliver, Subscriber.Prepare)) {
         if actor.cell.isKnownToHaveEnded || ThreadState.current.isDiscarding { return }
         let actor = actor.asMember
         let hasKeys = actor.cell.mapping == nil && Message.self is any ForwardedMessage.Type
@@ -159,8 +114,9 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
                 return []
             }
         }
-        let subscriber = ActorSubscriber(membership, as: cell, id: id, message)
-        set(.actor(subscriber), id) { mapped in cell.map { mapped.add($0) } ?? [] }
+        let (deliver, prepare) = make(membership)
+        let subscribed = Subscriber.Actor(watch: membership.watch, cell: cell, id: id, prepare: prepare)
+        set(Subscriber(actor: subscribed, deliver: deliver), id) { mapped in cell.map { mapped.add($0) } ?? [] }
         membership.watch.begin()
     }
 
@@ -171,7 +127,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         if ThreadState.current.isDiscarding { return }
         let key = actor.cell.callingKey
         if key == nil, Message.self is any ForwardedMessage.Type {
-            for case .actor(let subscriber) in snapshot.entries.all where subscriber.watch.target === actor.cell {
+            for subscriber in snapshot.subscribers.compactMap(\.actor) where subscriber.watch.target === actor.cell {
                 remove(subscriber.id, subscriber.cell)
             }
         }
@@ -204,7 +160,10 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         let (stream, continuation) = AsyncStream.makeStream(of: Event.self, bufferingPolicy: .bufferingNewest(limit))
         let dropped = DroppedCount()
         let id = ObjectIdentifier(dropped)
-        set(.sequence(continuation, dropped: dropped), id)
+        let subscriber = Subscriber(finish: { continuation.finish() }) { event in
+            if case .dropped = continuation.yield(event.assumingMemoryBound(to: Event.self).pointee) { dropped.up() }
+        }
+        set(subscriber, id)
         // Retains `dropped` until the end of the subscription, so that its identity stays unique.
         continuation.onTermination = { [weak self, dropped] _ in
             withExtendedLifetime(dropped) { self?.set(nil, id) }
@@ -217,7 +176,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     /// Ends all current and future sequences after any events they have buffered, without affecting actors.
     public func finish() {
         lock.withLock { isFinished = true }
-        for case .sequence(let continuation, _) in lock.withLock({ entries }).all { continuation.finish() }
+        for subscriber in snapshot.subscribers { subscriber.finish?() }
     }
 
     // MARK: Within the library
@@ -226,7 +185,10 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     package func observe(_ handler: @escaping @Sendable (Event) -> Void) {
         // The handler retains this object, so that its identifier is not reused.
         let identity = DroppedCount()
-        set(.handler { event in withExtendedLifetime(identity) { handler(event) } }, ObjectIdentifier(identity))
+        let subscriber = Subscriber(deliver: { event in
+            withExtendedLifetime(identity) { handler(event.assumingMemoryBound(to: Event.self).pointee) }
+        })
+        set(subscriber, ObjectIdentifier(identity))
     }
 
     /// Adds or replaces a subscriber, or removes it if `subscriber` is nil.
@@ -244,8 +206,8 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         } else {
             removed.append(entries.remove(id))
         }
-        if let actor = subscriber?.actor, actor.cell == nil { unownedCount += 1 }
-        for case .actor(let actor) in removed where actor.cell == nil { unownedCount -= 1 }
+        if subscriber?.isUnowned == true { unownedCount += 1 }
+        unownedCount -= removed.count { $0?.isUnowned == true }
         subscribers.store(entries.count, ordering: .releasing)
         lock.unlock()
         for subscriber in removed { subscriber?.actor?.watch.cancel() }

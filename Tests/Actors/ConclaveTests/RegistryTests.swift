@@ -24,6 +24,23 @@ import Testing
         #expect(system.registry.names == [])
     }
 
+    @Test("each worker that has found a name sees it pass to the next actor", .proves("name-1"))
+    func nameChangesHands() async throws {
+        let system = ActorSystem("names", workers: 4)
+        let readers = try (0..<16).map { _ in try system.spawn { Puppet() } }
+        for round in 0..<100 {
+            let holder = try system.spawn { Puppet() }
+            try system.registry.register("name", holder)
+            let found = Journal<Bool>()
+            for reader in readers { reader.act { _ in found.note(system.registry.lookup("name") == holder) } }
+            #expect(await found.first(readers.count).allSatisfy { $0 })
+            if round % 2 == 0 { system.registry.unregister("name") } else { holder.stop() }
+            if round % 2 == 1 { _ = try await holder.terminated() }
+            #expect(system.registry.lookup("name", of: Puppet.Message.self) == nil)
+        }
+        await system.shutdown()
+    }
+
     @Test("a name can be looked up only after a successful start", .proves("name-1"))
     func afterStart() async throws {
         let system = ActorSystem("registry")

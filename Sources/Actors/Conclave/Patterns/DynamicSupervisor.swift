@@ -146,6 +146,7 @@ extension ActorRef {
     ///   - name: unique among the supervisor's children.
     ///   - timeout: how long to wait for the start.
     /// - Throws: `SpawnError`, `TooManyChildren`, the error of making or starting the child, or `AskError`.
+    @inlinable
     public func start<Argument, ChildMessage>(
         _ argument: Argument,
         name: String? = nil,

@@ -14,8 +14,25 @@ struct OrderedEntries<Entry> {
 
     var count: Int { numbers.count }
 
-    // A key path would be built at run time for each call.
-    var all: some Sequence<Entry> { chunks.lazy.joined().map { $0.entry } }
+    /// The entries at this moment. Later changes do not affect the result.
+    var all: All { All(chunks: chunks) }
+
+    struct All: Sequence, IteratorProtocol {
+        fileprivate let chunks: [[(number: UInt64, entry: Entry)]]
+        fileprivate var chunk = 0
+        fileprivate var offset = 0
+
+        mutating func next() -> Entry? {
+            guard chunk < chunks.count else { return nil }
+            let entry = chunks[chunk][offset].entry
+            offset += 1
+            if offset == chunks[chunk].count {
+                chunk += 1
+                offset = 0
+            }
+            return entry
+        }
+    }
 
     subscript(id: ObjectIdentifier) -> Entry? {
         guard let number = numbers[id] else { return nil }
@@ -60,3 +77,4 @@ struct OrderedEntries<Entry> {
 }
 
 extension OrderedEntries: Sendable where Entry: Sendable {}
+extension OrderedEntries.All: Sendable where Entry: Sendable {}

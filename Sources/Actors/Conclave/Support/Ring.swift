@@ -33,6 +33,11 @@ package struct Ring<Element> {
         return element
     }
 
+    mutating func removeLast() {
+        count -= 1
+        slots[(head + count) & (slots.count - 1)] = nil
+    }
+
     @inlinable
     subscript(offset: Int) -> Element {
         get { slots[(head + offset) & (slots.count - 1)].unsafelyUnwrapped }

@@ -3,10 +3,12 @@ class TimerEntry: @unchecked Sendable {
     // SAFETY: the variables are only accessed by the collection that holds the entry, under its owner's lock. So they
     // need no exclusivity checks.
     @exclusivity(unchecked) final var deadline: UInt64 = 0
-    /// Only 32 bits, because each keyed actor has an entry.
-    @exclusivity(unchecked) fileprivate final var position: UInt32?
+    /// `.max` outside of a heap. Only 32 bits, because each keyed actor has an entry.
+    @exclusivity(unchecked) fileprivate final var position = UInt32.max
     /// See `RecentTimers`.
     @exclusivity(unchecked) final var recentSlot: UInt8 = 0
+    /// Which part of the `TimerService` holds the entry. It changes only while no other thread uses the entry.
+    @exclusivity(unchecked) final var timerShard: UInt8 = 0
 
     /// Called at the deadline on the time source's thread. It must be short and must not block.
     func fire() { fatalError("TimerEntry.fire is abstract") }
@@ -29,22 +31,23 @@ struct TimerHeap {
     var nextDeadline: UInt64? { entries.first?.deadline }
 
     mutating func insert(_ entry: TimerEntry, deadline: UInt64) {
-        precondition(entry.position == nil, "a timer entry was inserted twice")
+        precondition(entry.position == .max, "a timer entry was inserted twice")
         entry.deadline = deadline
-        entry.position = UInt32(entries.count)
         entries.append(entry)
-        siftUp(entries.count - 1)
+        sift(from: entries.count - 1)
     }
 
     /// Returns false if the entry is not in the heap, because it has fired or was removed.
     @discardableResult
     mutating func remove(_ entry: TimerEntry) -> Bool {
-        guard let position = entry.position.map({ Int($0) }) else { return false }
-        precondition(position < entries.count, "a timer entry is in another heap")
-        swap(position, entries.count - 1)
-        entries.removeLast()
-        entry.position = nil
-        if position < entries.count { siftDown(siftUp(position)) }
+        guard entry.position != .max else { return false }
+        let position = Int(exchange(&entry.position, with: .max))
+        precondition(position < entries.count && entries[position] === entry, "a timer entry is in another heap")
+        let last = entries.removeLast()
+        if position < entries.count {
+            entries[position] = last
+            sift(from: position)
+        }
         if entries.capacity > 1024, entries.count < entries.capacity / 8 { entries = entries.map(\.self) }
         return true
     }
@@ -55,39 +58,28 @@ struct TimerHeap {
         return first
     }
 
-    /// Unlike an assignment, this changes no reference count.
-    @inline(__always)
-    private mutating func swap(_ first: Int, _ second: Int) {
+    /// Moves one entry up or down to its place. Changes no reference count.
+    private mutating func sift(from start: Int) {
         entries.withUnsafeMutableBufferPointer { entries in
-            // SAFETY: the callers pass positions of entries.
-            entries.swapAt(first, second)
-            entries[first].position = UInt32(first)
-            entries[second].position = UInt32(second)
-        }
-    }
-
-    /// Returns the entry's new position.
-    @discardableResult
-    private mutating func siftUp(_ start: Int) -> Int {
-        var position = start
-        while position > 0 {
-            let parent = (position - 1) / 2
-            if entries[parent].deadline <= entries[position].deadline { break }
-            swap(parent, position)
-            position = parent
-        }
-        return position
-    }
-
-    private mutating func siftDown(_ start: Int) {
-        var position = start
-        while true {
-            var child = 2 * position + 1
-            if child >= entries.count { break }
-            if child + 1 < entries.count, entries[child + 1].deadline < entries[child].deadline { child += 1 }
-            if entries[position].deadline <= entries[child].deadline { break }
-            swap(child, position)
-            position = child
+            // SAFETY: all positions are below `count`. `gap` is the only uninitialised one.
+            let base = entries.baseAddress.unsafelyUnwrapped
+            let moved = (base + start).move()
+            var gap = start
+            func fillGap(with entry: consuming TimerEntry) {
+                entry.position = UInt32(truncatingIfNeeded: gap)
+                (base + gap).initialize(to: entry)
+            }
+            while gap > 0, case let parent = (gap - 1) / 2, base[parent].deadline > moved.deadline {
+                fillGap(with: (base + parent).move())
+                gap = parent
+            }
+            while case var child = 2 * gap + 1, child < entries.count {
+                if child + 1 < entries.count, base[child + 1].deadline < base[child].deadline { child += 1 }
+                if moved.deadline <= base[child].deadline { break }
+                fillGap(with: (base + child).move())
+                gap = child
+            }
+            fillGap(with: moved)
         }
     }
 }

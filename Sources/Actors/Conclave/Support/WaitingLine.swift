@@ -34,13 +34,18 @@ struct WaitingLine<Waiter> {
 
     /// Returns nil if the waiter is not queued.
     mutating func leave(_ ticket: Ticket) -> Waiter? {
-        let offset = (0..<places.count).partitioningIndex { places[$0].ticket >= ticket }
-        guard offset < places.count, places[offset].ticket == ticket, let waiter = places[offset].waiter else {
-            return nil
-        }
+        guard places.count > 0, places[0].ticket <= ticket else { return nil }
+        // Usually the tickets have no gaps.
+        var offset = Int(min(ticket - places[0].ticket, UInt64(places.count - 1)))
+        if places[offset].ticket > ticket { offset = (0..<offset).partitioningIndex { places[$0].ticket >= ticket } }
+        guard places[offset].ticket == ticket, let waiter = places[offset].waiter else { return nil }
         places[offset].waiter = nil
         emptyPlaces += 1
         trim()
+        while !places.isEmpty, places[places.count - 1].waiter == nil {
+            places.removeLast()
+            emptyPlaces -= 1
+        }
         if emptyPlaces > Self.emptyPlacesKept, emptyPlaces > places.count / 2 { removeEmptyPlaces() }
         return waiter
     }

@@ -1,7 +1,6 @@
 // The examples of doc comments that no page has. They are only compiled. `Scripts/rules/examples` compares them.
 
 import Conclave
-import Foundation
 
 private enum CommentSnippets {
     typealias Account = ConceptsArticle.Account
@@ -228,52 +227,5 @@ private enum CommentSnippets {
         system.onLog { print("\($0.level): \($0.text)") }
 
         return system
-    }
-}
-
-/// The examples in the runtime's comments, which declare their message `consuming`.
-private enum ConsumingSnippets {
-    struct CreditChecks: Behavior {
-        enum Message { case check(String, Reply<Int>), fetched(Result<Int, any Error>, Reply<Int>) }
-        let fetchScore: @Sendable (String) async throws -> Int
-
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-            switch message {
-            case .check(let name, let reply):
-                context.run({ [fetchScore] in try await fetchScore(name) }) { .fetched($0, reply) }
-            case .fetched(let score, let reply): reply(with: score)
-            }
-        }
-    }
-
-    struct Fees: OpenBehavior {
-        var cents = 50
-
-        mutating func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) { reply(cents) }
-    }
-
-    struct Vault: Behavior {
-        enum Message { case unlock, enter(Reply<Void>) }
-        var isOpen = false
-
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
-            switch message {
-            case .unlock:
-                isOpen = true
-                context.unstash()
-            case .enter(let reply): if isOpen { reply() } else { try context.stash(message) }
-            }
-        }
-    }
-
-    struct Archive: Behavior {
-        enum Message { case read(String, Reply<String?>) }
-
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
-            switch message {
-            case .read(let path, let reply):
-                reply(try context.blocking { try? String(contentsOfFile: path, encoding: .utf8) })
-            }
-        }
     }
 }

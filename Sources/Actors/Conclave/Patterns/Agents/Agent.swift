@@ -14,7 +14,7 @@
 public struct Agent<State: Sendable>: Sendable {
     /// Nil if the system had already ended.
     @usableFromInline let ref: ActorRef<AgentAction<State>>?
-    private let shared: AgentShared<State>
+    @usableFromInline let shared: AgentShared<State>
     private let system: ActorSystem
 
     /// Makes an agent under the root of `system`, or one that has already ended if the system is shut down.
@@ -145,12 +145,16 @@ extension Agent {
     /// begins. Like `get`, it needs no capacity in the mailbox.
     ///
     /// - Throws: that error. `AgentError.failed` if the agent has failed, or `AskError`, like `ActorRef.ask`.
+    @inlinable
     public func ask<Value: Sendable, Failure: Error>(
         timeout: Duration = .seconds(5),
         _ action: @escaping @Sendable (inout State) throws(Failure) -> Value
     ) async throws -> Value {
-        let action = AskedAction(action, baggage: ref?.cell.packBaggage())
-        return try await request(.ask(action), timeout: timeout)
+        let asked = AskedAction(to: ref?.cell, canThrow: Failure.self != Never.self) { state in
+            let value = try action(&state.assumingMemoryBound(to: State.self).pointee)
+            return { Reply<Value>($0)(value) }
+        }
+        return try await request(.ask(asked), timeout: timeout)
     }
 
     @inlinable @inline(__always)
@@ -187,6 +191,7 @@ extension Agent {
     /// The state after everything that this sender has sent so far.
     ///
     /// - Throws: `AskError`, like `ActorRef.ask`. `AgentError.failed` if the agent has failed.
+    @inlinable
     public func get(timeout: Duration = .seconds(5)) async throws -> State {
         try await request(.get, timeout: timeout)
     }
@@ -234,7 +239,8 @@ extension Agent {
     }
 
     /// `Value` must be the type of the reply to `kind`.
-    private func request<Value>(_ kind: AgentRequest<State>.Kind, timeout: Duration) async throws -> Value {
+    @inlinable
+    nonisolated(nonsending) func request<Value>(_ kind: AgentRequest.Kind, timeout: Duration) async throws -> Value {
         guard let ref else { throw AskError.noProcess }
         var ask = try AwaitedAsk.begin(asking: ref.cell)
         ask.timeoutBeforeTimer = timeout
@@ -259,13 +265,21 @@ extension Registry {
     /// - Throws: `RegistryError.nameTaken` if another actor has the name, `ended` if the agent has ended.
     public func register<State>(_ name: String, _ agent: Agent<State>) throws(RegistryError) {
         guard let ref = agent.ref, !ThreadState.current.isDiscarding else { throw .ended }
-        try add(name, ref.cell, isVisible: true, agent: agent)
+        try add(name, ref.cell, isVisible: true, agent: NamedAgent(agent))
     }
 
     /// Returns the agent with this name, or nil if no agent has it or the type of its state differs.
+    @inlinable
     public func agent<State>(_ name: String, of state: State.Type = State.self) -> Agent<State>? {
-        visibleEntry(name)?.agent as? Agent<State>
+        (anyAgent(name) as? NamedAgent<State>)?.agent
     }
+}
+
+@usableFromInline
+final class NamedAgent<State: Sendable>: Sendable {
+    @usableFromInline let agent: Agent<State>
+
+    init(_ agent: Agent<State>) { self.agent = agent }
 }
 
 // MARK: - After a failure, and the end

@@ -203,37 +203,37 @@ struct AgentBehavior<State: Sendable>: Behavior {
         }
     }
 
-    mutating func answer(_ request: AgentRequest<State>, _ context: borrowing Context<Message>) {
+    mutating func answer(_ request: AgentRequest, _ context: borrowing Context<Message>) {
         switch (request.kind, hasFailed ? shared.failure : nil) {
-        case (.get, let error?), (.ask, let error?): return request.reply(throwing: AgentError.failed(error))
-        case (.restart, nil): return request.reply(throwing: AgentError.notFailed)
+        case (.get, let error?), (.ask, let error?): return request.fail(AgentError.failed(error))
+        case (.restart, nil): return request.fail(AgentError.notFailed)
         case (.get, nil): store.publish()
         case (.ask(let action), nil): return answer(request, with: action)
         case (.restart(let state, _), .some):
-            commit(state)
+            commit(state as! State)
             setFailure(nil, context)
         }
-        request.reply(store.state)
+        Reply(request.token)(store.state)
     }
 
-    private func answer(_ request: AgentRequest<State>, with action: AskedAction<State>) {
-        guard request.reply.isAwaited else { return }
-        do { try action.baggage.bind { try run(action)(request.reply.token.promise) } } catch {
-            request.reply(throwing: error)
+    private func answer(_ request: AgentRequest, with action: AskedAction) {
+        guard request.token.promise.isWanted else { return }
+        do { try action.baggage.bind { try run(action)(request.token) } } catch {
+            request.fail(error)
         }
     }
 
     /// When this returns, the action's state can be read, and its sends are released.
-    private func run(_ action: AskedAction<State>) throws -> AskedAction<State>.Answer {
-        var answer: AskedAction<State>.Answer = { _ in }
+    private func run(_ action: AskedAction) throws -> AskedAction.Answer {
+        var answer: AskedAction.Answer = { _ in }
         if runsInPlace, !shared.isWatched, !action.canThrow {
-            try store.change { answer = try action.run(&$0) }
+            try store.change { answer = try action(&$0) }
             if store.copiesEachBatch { store.publish() }
             return answer
         }
         do {
             let state = try shared.rules.attempt(
-                { answer = try action.run(&$0) },
+                { answer = try action(&$0) },
                 on: store.state,
                 holding: store.sends
             )

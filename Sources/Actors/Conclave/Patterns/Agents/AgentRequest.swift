@@ -1,37 +1,50 @@
 /// An ask of an agent. Unlike an action, it is answered even if the agent has failed or its mailbox is full.
-struct AgentRequest<State: Sendable>: Sendable {
-    enum Kind {
+///
+/// Not generic, because a queue of generic values looks up metadata at each step.
+@usableFromInline
+final class AgentRequest: Sendable {
+    @usableFromInline
+    enum Kind: Sendable {
         case get
-        case ask(AskedAction<State>)
-        case restart(State, discardsMail: Bool)
+        case ask(AskedAction)
+        /// With a value of the agent's `State`.
+        case restart(any Sendable, discardsMail: Bool)
     }
 
     let kind: Kind
-    /// An `AskedAction` replies to the same ask with its own type.
-    let reply: Reply<State>
+    /// Each kind replies with its own type.
+    let token: ReplyToken
 
-    var isOpen: Bool { reply.token.promise.isPending }
+    init(kind: Kind, token: ReplyToken) {
+        self.kind = kind
+        self.token = token
+    }
+
+    var isOpen: Bool { token.promise.isPending }
+
+    func fail(_ error: any Error) { Reply<Void>(token)(throwing: error) }
 }
 
-/// The action of `Agent.ask`, without the type of its result.
-struct AskedAction<State: Sendable>: Sendable {
+/// The action of `Agent.ask`, without the types of the state and the result.
+@usableFromInline
+final class AskedAction: Sendable {
     /// Replies with the result.
-    typealias Answer = (AskPromise) -> Void
+    @usableFromInline typealias Answer = (ReplyToken) -> Void
 
-    let run: @Sendable (inout State) throws -> Answer
+    /// SAFETY: gets the address of the agent's state.
+    let run: @Sendable (UnsafeMutableRawPointer) throws -> Answer
     let canThrow: Bool
     let baggage: Baggage?
 
-    init<Value: Sendable, Failure: Error>(
-        _ action: @escaping @Sendable (inout State) throws(Failure) -> Value,
-        baggage: Baggage?
-    ) {
-        run = { state in
-            let value = try action(&state)
-            return { Reply<Value>($0)(value) }
-        }
-        canThrow = Failure.self != Never.self
-        self.baggage = baggage
+    @usableFromInline
+    init(to agent: ActorCell?, canThrow: Bool, _ run: @escaping @Sendable (UnsafeMutableRawPointer) throws -> Answer) {
+        self.run = run
+        self.canThrow = canThrow
+        baggage = agent?.packBaggage()
+    }
+
+    func callAsFunction<State>(_ state: inout State) throws -> Answer {
+        try withUnsafeMutablePointer(to: &state) { try run($0) }
     }
 }
 

@@ -15,7 +15,7 @@ final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
     private var currentFailure: (any Error)?
     private var topic: Watchers?
     /// The requests whose `RequestSignal` has not been received.
-    private var requests = WaitingLine<AgentRequest<State>>()
+    private var requests = WaitingLine<AgentRequest>()
     /// The child that runs blocking actions. Nil before the first one, and after that child's end.
     private var currentRunner: ActorRef<BlockingAction<State>>?
     /// The hold of the last blocking action.
@@ -31,7 +31,12 @@ final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
     /// Avoids recursive release, because the error may own other agents.
     deinit { ThreadState.current.release(currentFailure as Any) { currentFailure = nil } }
 
-    var store: AgentStore<State> { lock.withLock { currentStore } }
+    /// Does not use `withLock`, which would look up the metadata of its result.
+    var store: AgentStore<State> {
+        lock.lock()
+        defer { lock.unlock() }
+        return currentStore
+    }
 
     var failure: (any Error)? {
         get { lock.withLock { currentFailure } }
@@ -55,7 +60,12 @@ final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
 
     @usableFromInline var hasWatchers: Bool { watchers?.hasSubscribers == true }
 
-    var watchers: Watchers? { hasTopic.load(ordering: .relaxed) ? lock.withLock { topic } : nil }
+    var watchers: Watchers? {
+        guard hasTopic.load(ordering: .relaxed) else { return nil }
+        lock.lock()
+        defer { lock.unlock() }
+        return topic
+    }
 
     /// Returns a topic that is finished when `agent` ends.
     func watch(_ agent: ActorCell?) -> Watchers {
@@ -88,7 +98,8 @@ final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
 
     // MARK: Requests
 
-    func submit(_ kind: AgentRequest<State>.Kind, _ ask: AskPromise) {
+    @usableFromInline
+    func submit(_ kind: AgentRequest.Kind, _ ask: AskPromise) {
         if ThreadState.current.isDiscarding { return ask.fail(.unanswered) }
         defer { SimulatedEffect.record(.shares) }
         lock.lock()
@@ -97,7 +108,7 @@ final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
             ask.end(throwing: refusal)
             return
         }
-        let ticket = requests.join(AgentRequest(kind: kind, reply: Reply(ask)))
+        let ticket = requests.join(AgentRequest(kind: kind, token: ReplyToken(ask)))
         let wake = wake.take()
         lock.unlock()
         // The mailbox must have the only reference: see `ActorRef.makeRequest`.
@@ -107,7 +118,7 @@ final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
     }
 
     /// The answer that a request gets at once, because the agent holds its mailbox. The caller holds the lock.
-    private func refusal(of kind: AgentRequest<State>.Kind) -> AgentError? {
+    private func refusal(of kind: AgentRequest.Kind) -> AgentError? {
         switch kind {
         case .get, .ask: wake?.token.promise.isPending == true ? currentFailure.map(AgentError.failed) : nil
         case .restart: blocking?.isPending == true ? .notFailed : nil
@@ -115,10 +126,10 @@ final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
     }
 
     /// Nil if the request was answered ahead of its place.
-    func takeRequest(_ ticket: UInt64) -> AgentRequest<State>? { lock.withLock { requests.leave(ticket) } }
+    func takeRequest(_ ticket: UInt64) -> AgentRequest? { lock.withLock { requests.leave(ticket) } }
 
     enum StepAfterFailure {
-        case answer(AgentRequest<State>)
+        case answer(AgentRequest)
         /// The oldest request is a restart that discards the actions before its place.
         case discardMail
         case wait

@@ -21,8 +21,6 @@ struct ChannelState<Element, Sender, Receiver> {
     @usableFromInline var expectedCount = 0
     /// See `takePause`.
     @usableFromInline var pausesLeft = 0
-    /// The highest turn in which a fair `select` has served this channel; 0 if none has.
-    @usableFromInline var lastTurn: UInt64 = 0
 
     @usableFromInline typealias Ticket = UInt64
 

@@ -1,3 +1,5 @@
+public import Synchronization
+
 /// A case of `select` without its element type. It records `turn` if it is served.
 ///
 /// A program may make its cases anew for each value, so a case is one object. The calls for a waiting value are
@@ -16,19 +18,21 @@ class SelectedChannel<Output: Sendable>: @unchecked Sendable {
     @usableFromInline final let isReady: @Sendable (Reference) -> Bool
     /// See `ChannelState.favorsRetry`.
     @usableFromInline final let favorsRetry: @Sendable (Reference) -> Bool
+    /// See `Channel.lastTurn`.
+    @usableFromInline final let lastTurn: @Sendable (Reference) -> UInt64
 
     @inlinable
     init(
         receiveAtOnce: @escaping @Sendable (Reference, UInt64?, () -> Bool) -> Output?,
         isReady: @escaping @Sendable (Reference) -> Bool,
-        favorsRetry: @escaping @Sendable (Reference) -> Bool
+        favorsRetry: @escaping @Sendable (Reference) -> Bool,
+        lastTurn: @escaping @Sendable (Reference) -> UInt64
     ) {
         self.receiveAtOnce = receiveAtOnce
         self.isReady = isReady
         self.favorsRetry = favorsRetry
+        self.lastTurn = lastTurn
     }
-
-    var lastTurn: UInt64 { fatalError("SelectedChannel.lastTurn is abstract") }
 
     /// Queues the selection on the channel. Returns a function that removes it.
     func join(_ selection: Selection<Output>, turn: UInt64?) -> () -> Void {
@@ -59,6 +63,8 @@ final class ChannelCase<Element: Sendable, Output: Sendable>: SelectedChannel<Ou
             Self.open(selected) { $0.channel.isReady(takesEnd: $0.end != nil) }
         } favorsRetry: { selected in
             Self.open(selected) { $0.channel.favorsRetry }
+        } lastTurn: { selected in
+            Self.open(selected) { $0.channel.lastTurn.load(ordering: .relaxed) }
         }
     }
 
@@ -72,20 +78,18 @@ final class ChannelCase<Element: Sendable, Output: Sendable>: SelectedChannel<Ou
         switch channel.receiveAtOnce(unless: isOutranked) {
         case .empty: return nil
         case .take(let value, _):
-            if let turn { channel.recordTurn(turn) }
+            if let turn { channel.lastTurn.max(turn, ordering: .relaxed) }
             return .some(transform(value))
         case .finished:
             guard let end else { return nil }
-            if let turn { channel.recordTurn(turn) }
+            if let turn { channel.lastTurn.max(turn, ordering: .relaxed) }
             return .some(end())
         }
     }
 
-    override var lastTurn: UInt64 { channel.lastTurn }
-
     override func join(_ selection: Selection<Output>, turn: UInt64?) -> () -> Void {
         let receiver = SelectingReceiver<Element, Output>(selection, takesEnd: end != nil) { [self] value in
-            if let turn { channel.recordTurn(turn) }
+            if let turn { channel.lastTurn.max(turn, ordering: .relaxed) }
             if let value { return transform(value) }
             guard let end else { preconditionFailure("a case has got an end that it does not take") }
             return end()

@@ -23,7 +23,6 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     private final let phase = Atomic<UInt8>(Phase.open)
     /// See `finishAccess`. `phase` cannot serve, because its last store would hide an earlier release.
     private final let accesses = Atomic<UInt8>(0)
-    @exclusivity(unchecked) private(set) final var timerShard: UInt8 = 0
     /// The system had keyed actors when the ask began.
     @exclusivity(unchecked) private(set) final var beganFollowed = false
     /// When the ask began, on the clock of `OpenAsks`. 0 unless `beganFollowed`.
@@ -156,7 +155,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         guard isPending, let error = error as? AskError else { return error }
         defer { finishAccess() }
         // A durable call has a timer of its own, with the ask's deadline. The timers' lock orders the read.
-        if case .timeout(nil) = error, asked.system.timers.deadline(of: self, in: timerShard) != nil {
+        if case .timeout(nil) = error, asked.system.timers.deadline(of: self) != nil {
             return timeoutError
         }
         return error.naming(FailedAsk(asked, timeout: nil))
@@ -212,7 +211,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         return system._withUnsafeGuaranteedRef { system in
             let deadline = (start ?? system.timers.now).addingWithoutOverflow(timeoutNanoseconds)
             defer { if !beganFollowed, system.openAsks.areFollowed { system.openAsks.add(self) } }
-            return system.timers.addTimeout(self, deadline: deadline, in: timerShard)
+            return system.timers.addTimeout(self, deadline: deadline)
         }
     }
 
@@ -237,14 +236,14 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     final var remainingTime: Duration {
         guard isWanted else { return .zero }
         defer { finishAccess() }
-        let deadline = system._withUnsafeGuaranteedRef { $0.timers.deadline(of: self, in: timerShard) }
+        let deadline = system._withUnsafeGuaranteedRef { $0.timers.deadline(of: self) }
         guard let deadline else { return (self as? AwaitedAsk)?.timeoutBeforeTimer ?? .zero }
         return .nanoseconds(deadline - min(deadline, asked.now))
     }
 
     /// Best called by the asker, so that the shard of its timer stays with its processor.
     final func cancelTimer() {
-        system._withUnsafeGuaranteedRef { $0.timers.cancelTimeout(self, in: timerShard) }
+        _ = system._withUnsafeGuaranteedRef { $0.timers.cancel(self) }
     }
 
     /// Called before a reply that may contain a token.

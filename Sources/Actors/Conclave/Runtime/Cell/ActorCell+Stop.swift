@@ -209,7 +209,7 @@ extension ActorCell {
     /// Called when the handler and the children of an ending incarnation are gone.
     func endStop(_ sideTable: CellSideTable, _ reason: ExitReason) {
         sideTable.ending.hasEndedStop = true
-        sideTable.stop.limit.cancelCheck(system.timers)
+        sideTable.stop.limit.cancelCheck(of: self)
         if sideTable.stop.isOverdue { reportOverdueHandler(reason) }
         settleRequest(after: reason)
         // Failed starts add up.
@@ -245,7 +245,7 @@ extension ActorCell {
     func resetStop(_ sideTable: CellSideTable) {
         endsOfMail.subtract(exchange(&sideTable.stop.endsReached, with: 0), ordering: .relaxed)
         if sideTable.stop.requests.isEmpty, !sideTable.stop.limit.isEarly {
-            sideTable.stop.limit.cancelCheck(system.timers)
+            sideTable.stop.limit.cancelCheck(of: self)
             sideTable.stop.limit = StopLimit()
         }
         sideTable.stop.skipsResults = false

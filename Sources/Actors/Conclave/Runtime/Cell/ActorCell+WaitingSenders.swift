@@ -1,43 +1,58 @@
 // Senders that wait for capacity in a bounded mailbox.
 
-extension ActorCell {
+/// The part of `sendWhenRoom` that may have to wait.
+@usableFromInline
+struct PendingSend: @unchecked Sendable {
+    // SAFETY: only the sender has the node.
+    fileprivate let receiver: ActorCell
+    /// Nil if the message is in the mailbox.
+    fileprivate let message: NodePointer?
+    fileprivate let forwarding: TicketWait?
+
     @usableFromInline
-    func sendWhenRoom(_ message: Transferred<NodePointer>) async throws {
-        if let original { return try await original.sendWhenRoom(message) }
-        if let proxy, !ThreadState.current.isDiscarding { return try await proxy.sendWhenRoom(message, to: self) }
-        let forwarding = attachCapacityTicket(to: message.value)
-        let message = Transferred(try runSendCheck(on: message.value, waitsForTicket: forwarding != nil))
-        if try !sendIfRoom(message.value) { try await waitForRoom(message) }
-        if let forwarding { try await waitForTicket(forwarding) }
+    nonisolated(nonsending) func finish() async throws {
+        if let message {
+            if let proxy = receiver.proxy { return try await proxy.sendWhenRoom(Transferred(message), to: receiver) }
+            try await receiver.waitForRoom(Transferred(message))
+        }
+        if let forwarding { try await receiver.waitForTicket(forwarding) }
     }
 
-    /// Like `sendWhenRoom` to a local actor or key, but only the message waits in line. Its sender continues.
-    func queueBeyondCapacity(_ message: NodePointer) throws {
-        if let original { return try original.queueBeyondCapacity(message) }
-        _ = attachCapacityTicket(to: message)
-        let message = try runSendCheck(on: message, waitsForTicket: false)
-        if try !sendIfRoom(message) { addOrWait(CapacityWaiter(message)) }
+    /// Instead of `finish`, for a local actor or key: only the message waits in line, and its sender continues.
+    func queue() { if let message { receiver.addOrWait(CapacityWaiter(message)) } }
+}
+
+extension ActorCell {
+    /// Does the part of `sendWhenRoom` that needs no suspension. Returns nil if that was all.
+    @usableFromInline
+    func beginSend(_ message: NodePointer) throws -> PendingSend? {
+        if let original { return try original.beginSend(message) }
+        if proxy != nil, !ThreadState.current.isDiscarding {
+            return PendingSend(receiver: self, message: message, forwarding: nil)
+        }
+        let forwarding = attachCapacityTicket(to: message)
+        let message = try runSendCheck(on: message, waitsForTicket: forwarding != nil)
+        let isSent = try sendIfRoom(message)
+        if isSent, forwarding == nil { return nil }
+        return PendingSend(receiver: self, message: isSent ? nil : message, forwarding: forwarding)
     }
 
-    /// Returns false if the caller must use `waitForRoom`, which costs four switches of executors even with room.
-    ///
-    /// Never inlined: the task may have resumed on another thread.
-    @inline(never)
+    /// Returns false if the caller must use `waitForRoom`.
     private func sendIfRoom(_ message: NodePointer) throws -> Bool {
         if ThreadState.current.isDiscarding {
             send(message)
             throw CancellationError()
         }
-        guard let lane else {
+        guard lane != nil else {
             guard let reason = sendBeforeEndOfMail(message) else { return true }
             refuse(message, .ended(reason), isReported: true)
             throw SendError.ended(reason)
         }
         recordDirectSend(of: message)
-        return !Task.isCancelled && (sendAheadIfStarting(message) || lane.addIfRoom(message, for: self))
+        return !Task.isCancelled && (sendAheadIfStarting(message) || withLane { $0.addIfRoom(message, for: self) })
     }
 
-    private func waitForRoom(_ message: Transferred<NodePointer>) async throws {
+    nonisolated(nonsending) fileprivate func waitForRoom(_ message: Transferred<NodePointer>) async throws {
         let waiter = CapacityWaiter(message.value)
         recordAwaited(UInt(bitPattern: header))
         defer {

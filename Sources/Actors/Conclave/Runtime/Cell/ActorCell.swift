@@ -92,7 +92,11 @@ final class ActorCell: @unchecked Sendable {
         self.factory = factory
         let isInTree = parent?._withUnsafeGuaranteedRef { $0.header.pointee.standby == .tree } == true
         let standby = isInTree ? .tree : options.standby
-        lane = BoundedLane(options.mailbox)
+        if case .bounded(let capacity, let overflow) = options.mailbox {
+            lane = BoundedLane(capacity: capacity, overflow: overflow)
+        } else {
+            lane = nil
+        }
         let isInstrumented = system._withUnsafeGuaranteedRef { $0.instrument != nil }
         restart = options.restart
         life = Lifecycle(restart: parent == nil ? .temporary : options.restart)

@@ -49,7 +49,7 @@ extension ActorCell {
 
     func liftEarlyLimit() {
         guard let sideTable, sideTable.stop.limit.isEarly, !isFinishing else { return }
-        sideTable.stop.limit.cancelCheck(system.timers)
+        sideTable.stop.limit.cancelCheck(of: self)
         sideTable.stop.limit = StopLimit()
     }
 

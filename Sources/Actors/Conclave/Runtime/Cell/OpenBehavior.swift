@@ -4,7 +4,7 @@
 /// struct Fees: OpenBehavior {
 ///     var cents = 50
 ///
-///     mutating func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) { reply(cents) }
+///     mutating func receive(_ reply: Reply<Int>, _ context: borrowing Context<Reply<Int>>) { reply(cents) }
 /// }
 /// ```
 ///
@@ -33,39 +33,56 @@ extension ActorRef {
     ///
     /// - Precondition: the actor's behaviour is an `Opened`. The type of the reference does not ensure this, because
     ///   two behaviours may receive the same messages.
+    @inlinable
     public func run<Opened: OpenBehavior>(
         _ code: @escaping @Sendable (inout Opened, borrowing Context<Message>) throws -> Void
     ) where Opened.Message == Message {
-        let cell = cell.resolved
+        cell.send(CodeSignal.erase(code), for: Opened.self)
+    }
+}
+
+extension ActorCell {
+    @usableFromInline
+    func send(_ code: @escaping CodeSignal.Code, for behavior: Any.Type) {
+        let cell = resolved
         precondition(
-            cell.header.pointee.runtime == Opened.self || cell.proxy != nil,
-            "\(path) was sent code for a \(Opened.self), but it is a \(cell.header.pointee.runtime)"
+            cell.header.pointee.runtime == behavior || cell.proxy != nil,
+            "\(path) was sent code for a \(behavior), but it is a \(cell.header.pointee.runtime)"
         )
         cell.send(CodeSignal(code, cell.packBaggage()))
     }
 }
 
 /// Code that carries no data, and so is no dead letter.
-final class WakeSignal<Opened: Behavior>: CodeSignal<Opened> {
+final class WakeSignal: CodeSignal {
     override var carriesData: Bool { false }
 }
 
-class CodeSignal<Opened: Behavior>: Signal {
-    private let code: @Sendable (inout Opened, borrowing Context<Opened.Message>) throws -> Void
+/// Not generic, so that making one looks up no metadata.
+@usableFromInline
+class CodeSignal: Signal {
+    @usableFromInline typealias Code = @Sendable (UnsafeMutableRawPointer, IncarnationPointer) throws -> Void
+
+    private let code: Code
     private let packed: Baggage?
 
-    init(
-        _ code: @escaping @Sendable (inout Opened, borrowing Context<Opened.Message>) throws -> Void,
-        _ baggage: Baggage?
-    ) {
+    init(_ code: @escaping Code, _ baggage: Baggage?) {
         self.code = code
         packed = baggage
     }
 
-    override var isCode: Bool { true }
+    /// SAFETY: the sender checks that the actor's behaviour is an `Opened`, which never changes.
+    @inlinable @inline(__always)
+    static func erase<Opened: Behavior>(
+        _ code: @escaping @Sendable (inout Opened, borrowing Context<Opened.Message>) throws -> Void
+    ) -> Code {
+        { try code(&$0.assumingMemoryBound(to: Opened.self).pointee, Context($1)) }
+    }
 
+    @usableFromInline override var isCode: Bool { true }
+
+    @usableFromInline
     override func run(on behavior: UnsafeMutableRawPointer, _ incarnation: IncarnationPointer) throws {
-        // SAFETY: `ActorRef.run` has checked that the actor's behaviour is an `Opened`, which never changes.
-        try packed.bind { try code(&behavior.assumingMemoryBound(to: Opened.self).pointee, Context(incarnation)) }
+        try packed.bind { try code(behavior, incarnation) }
     }
 }

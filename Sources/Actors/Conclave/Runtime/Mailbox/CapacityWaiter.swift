@@ -1,27 +1,27 @@
 /// A sender that waits for capacity in a bounded mailbox, and its message.
 final class CapacityWaiter: @unchecked Sendable {
     // SAFETY: accessed under the lock of its lane. Before the wait only its sender uses it, and after its removal from
-    // the list only the thread that removed it.
+    // the list only the thread that removed it. So the variables need no exclusivity checks.
 
     /// Nil once the message is in the mailbox or has been taken back.
-    var message: NodePointer?
+    @exclusivity(unchecked) var message: NodePointer?
     /// Resumed by the thread that ends the wait. Nil for an ask, which learns the result through its token.
-    var continuation: UnsafeContinuation<Void, any Error>?
+    @exclusivity(unchecked) var continuation: UnsafeContinuation<Void, any Error>?
     /// The sender gave up, perhaps before it began to wait.
-    var isWithdrawn = false
+    @exclusivity(unchecked) var isWithdrawn = false
     /// The sender is an actor that asks, or has used `send`. It continues, and may send a signal or end meanwhile.
-    var isSenderRunning = false
+    @exclusivity(unchecked) var isSenderRunning = false
     /// It has waited for an earlier actor of the same key: see `BoundedQueue.takeBacklog`.
-    var isInherited = false
+    @exclusivity(unchecked) var isInherited = false
     /// Signals that enter the mailbox after the message.
-    var signals = NodeChain()
+    @exclusivity(unchecked) var signals = NodeChain()
     /// Settled like `continuation`, if another actor waits on the sender's behalf.
-    var ticket: CapacityTicket?
+    @exclusivity(unchecked) var ticket: CapacityTicket?
     /// Called like `continuation`, for a sender on another server.
-    var onResume: (@Sendable () -> Void)?
-    fileprivate var isWaiting = false
-    fileprivate var next: CapacityWaiter?
-    fileprivate(set) unowned(unsafe) var previous: CapacityWaiter?
+    @exclusivity(unchecked) var onResume: (@Sendable () -> Void)?
+    @exclusivity(unchecked) fileprivate var isWaiting = false
+    @exclusivity(unchecked) fileprivate var next: CapacityWaiter?
+    @exclusivity(unchecked) fileprivate(set) unowned(unsafe) var previous: CapacityWaiter?
 
     var isSendWhenRoom: Bool { continuation != nil }
 

@@ -1,21 +1,29 @@
 /// A message of a topic or a group for one actor, before it is sent.
+@usableFromInline
 struct Delivery {
-    /// Nil unless the message goes to a key, and the caller has asked for that key.
-    let key: KeyID?
-    private let route: ActorCell
-    private let receiver: () -> ActorCell
-    /// Only one of these two is called, once.
-    private let makeNode: () -> NodePointer
-    let send: () -> Void
+    /// Makes the message's node for one of the membership's references. Called at most once for each delivery.
+    @usableFromInline typealias MakeNode = (ActorCell) -> NodePointer
 
-    init<Message>(_ message: Message, to membership: Membership<Message>, needsKey: Bool = false) {
-        let kept = Transferred(message)
-        route = membership.route.cell
-        receiver = { membership.receiver }
-        key = needsKey ? route.addressee(of: message) : nil
-        makeNode = { membership.route.makeNode(kept.value) }
-        send = { membership.send(kept.value) }
+    private let membership: Membership
+    private let makeNode: MakeNode
+    /// Nil unless the message goes to a key, and the caller has asked for that key.
+    private(set) var key: KeyID?
+
+    @usableFromInline
+    init(to membership: Membership, _ makeNode: @escaping MakeNode) {
+        self.membership = membership
+        self.makeNode = makeNode
     }
+
+    @inlinable
+    static func nodeMaker<Message>(_ message: Message) -> MakeNode {
+        { [kept = Transferred(message)] in ActorRef($0).makeNode(kept.value) }
+    }
+
+    @usableFromInline
+    mutating func findKey<Message>(of message: Message) { key = membership.route.addressee(of: message) }
+
+    func send() { membership.send(node: makeNode(membership.actor)) }
 
     /// The actors whose handlers are in `sendWhenRoom`, with the number of their calls. They make no room meanwhile.
     ///
@@ -32,26 +40,27 @@ struct Delivery {
     }
 
     private var isForSender: Bool {
-        let id = ObjectIdentifier(receiver())
+        let id = ObjectIdentifier(membership.receiver)
         return Self.senders.withLock { $0[id] != nil }
     }
 
+    /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
+    @inline(never)
+    private func beginSend() throws -> PendingSend? { try membership.route.beginSend(makeNode(membership.route)) }
+
     /// Sends one after another. A receiver's error does not keep the others from getting their messages.
-    nonisolated(nonsending) static func sendWhenRoom(_ deliveries: some Sequence<Delivery>) async throws {
+    nonisolated(nonsending) static func sendWhenRoom(_ deliveries: [Delivery]) async throws {
         let sender = HandlerTask.current?.actor
         count(1, for: sender)
         defer { count(-1, for: sender) }
         var failure: (any Error)?
         for delivery in deliveries {
             do {
-                if sender != nil, delivery.isForSender {
-                    try delivery.route.queueBeyondCapacity(delivery.makeNode())
-                } else {
-                    try await delivery.route.sendWhenRoom(Transferred(delivery.makeNode()))
-                }
+                guard let pending = try delivery.beginSend() else { continue }
+                if sender != nil, delivery.isForSender { pending.queue() } else { try await pending.finish() }
             } catch SendError.ended(let reason) {
                 // The receiver has left, which is no error of the caller.
-                delivery.route.resolved.warnOfRefusal(after: reason)
+                delivery.membership.route.resolved.warnOfRefusal(after: reason)
             } catch let error as CancellationError {
                 throw error
             } catch {

@@ -1,6 +1,7 @@
 /// Writes a message, made from an `Input`, to the memory that a signal is received at. It hides the message's type.
 @usableFromInline typealias MessageWriter<Input> = (Input, UnsafeMutableRawPointer) -> Void
 
+@inlinable @inline(__always)
 func messageWriter<Input, Message>(_ makeMessage: @escaping (Input) -> Message) -> MessageWriter<Input> {
     { $1.initializeMemory(as: Message.self, to: makeMessage($0)) }
 }

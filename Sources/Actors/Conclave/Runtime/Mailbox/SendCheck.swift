@@ -51,9 +51,7 @@ extension ActorCell {
     }
 
     /// Returns the node that has the message now, or frees the message and throws.
-    ///
-    /// Never inlined: see `sendBeforeEndOfMail`.
-    @inline(never)
+    @inline(__always)
     func runSendCheck(on message: NodePointer, waitsForTicket: Bool) throws -> NodePointer {
         guard waitsForTicket || lane?.checksSends.load(ordering: .relaxed) == true else { return message }
         if ThreadState.current.isDiscarding { return message }

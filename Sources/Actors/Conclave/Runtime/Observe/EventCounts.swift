@@ -30,18 +30,9 @@ extension ActorSystem {
     /// not block.
     public func onEvent(_ handler: @escaping @Sendable (SystemEvent) -> Void) { events.observe(handler) }
 
-    /// Publishes an event. Further events caused by its subscribers are only counted, to prevent an endless loop.
-    ///
     /// - Parameter peer: the other side's address, if the event is about the actor of a connection.
     func publish(_ event: @autoclosure () -> SystemEvent, peer: String? = nil) {
-        guard events.hasSubscribers || logLines.entries.hasSubscribers else { return }
-        let thread = ThreadState.current
-        guard !thread.pointee.sends.isPublishing else { return }
-        thread.publishing {
-            let event = event()
-            logLines.entries.publish(.event(event, peer: peer))
-            events.publish(event)
-        }
+        logLines.publish(event(), to: events, peer: peer)
     }
 
     /// - Parameter isReported: the sender gets an error, or another line of the log counts the message.
@@ -78,14 +69,11 @@ extension ActorSystem {
 
     /// Publishes an event and prints it for the operator, even without subscribers.
     func publishAndPrint(_ event: @autoclosure () -> SystemEvent, peer: String? = nil) {
-        if logLines.output == .standardError, mayPrint() {
+        if logLines.output == .standardError, endReport.mayPrint() {
             FailureLog.shared.print { [event = event(), name] in event.failureLine(in: name, peer: peer) }
         }
         publish(event(), peer: peer)
     }
-
-    /// Counts a line about one actor. A shutdown prints only the first few.
-    func mayPrint() -> Bool { !endReport.isShuttingDown || endReport.printed.admit() }
 }
 
 extension UnsafeMutablePointer where Pointee == ThreadState {

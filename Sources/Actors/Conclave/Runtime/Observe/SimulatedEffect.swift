@@ -38,10 +38,8 @@ func willSendToChannel<Value>(_ value: Value) { SimulatedEffect.observer?(.willS
 @usableFromInline @inline(never)
 package func recordEndOfWait() { if Task.isCancelled { SimulatedEffect.record(.waitIsCancelled) } }
 
-func observedTimer<Message>(_ message: Message) -> Message {
-    SimulatedEffect.record(.receivesTimer(message))
-    return message
-}
+@usableFromInline @inline(never)
+func willReceiveTimer<Message>(_ message: Message) { SimulatedEffect.observer?(.receivesTimer(message)) }
 
 extension ActorCell {
     @usableFromInline @inline(never)

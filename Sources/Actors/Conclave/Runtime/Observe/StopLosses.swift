@@ -88,7 +88,7 @@ extension ActorCell {
 
     private func warnOfCancellation(_ text: String) {
         let line = LogLine(.warning, text, event: "workCancelled", ["actor": path])
-        if system.logLines.printsLines, system.mayPrint() { system.logLines.print(line) }
+        if system.logLines.printsLines, system.endReport.mayPrint() { system.logLines.print(line) }
         system.logLines.entries.publish(.line(line))
     }
 }

@@ -32,6 +32,18 @@ package final class SystemLog: Sendable {
         entries.publish(.line(line))
     }
 
+    /// Publishes an event. Further events caused by its subscribers are only counted, to prevent an endless loop.
+    func publish(_ event: @autoclosure () -> SystemEvent, to events: Topic<SystemEvent>, peer: String? = nil) {
+        guard events.hasSubscribers || entries.hasSubscribers else { return }
+        let thread = ThreadState.current
+        guard !thread.pointee.sends.isPublishing else { return }
+        thread.publishing {
+            let event = event()
+            entries.publish(.event(event, peer: peer))
+            events.publish(event)
+        }
+    }
+
     /// Like `publish`, for a warning that is a record: the limits on the length and the rate of lines do not apply.
     package func publishWhole(_ line: LogLine) {
         if printsLines, !FailureLog.shared.printWhole(line.text.failureLine(in: system, limitScalars: .max)) {

@@ -17,8 +17,7 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
     @exclusivity(unchecked) private var due: UInt64 = 0
     /// When the last wait began for which `claimYield` returned true.
     @exclusivity(unchecked) private var lastYield: UInt64 = 0
-    /// Nil unless the timer was started.
-    @exclusivity(unchecked) private var timerShard: UInt8?
+    @exclusivity(unchecked) private var hasTimer = false
 
     fileprivate init(_ cell: ActorCell) { self.cell = cell }
 
@@ -33,7 +32,7 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
         // An actor that is ending receives no more messages.
         guard cell.life.phase == .running else { return }
         // An earlier timer will do, because its check starts another.
-        if timerShard != nil, due <= start + Self.warningDelay { return }
+        if hasTimer, due <= start + Self.warningDelay { return }
         end()
         startTimer(deadline: start + Self.warningDelay)
     }
@@ -49,18 +48,15 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
     /// In real time, the timer stays while messages wait, because their handlers will probably wait too.
     @inline(__always)
     func recordEndOfWait() {
-        guard timerShard != nil else { return }
+        guard hasTimer else { return }
         let head = cell.header.pointee.head.unsafelyUnwrapped
         // Relaxed: a hint. A timer without a wait fires once, and has no effect.
         let hasMail = head.pointee.kind != .stub || head.pointee.next.load(ordering: .relaxed) != 0
-        if !hasMail || !cell.owningSystem._withUnsafeGuaranteedRef({ $0.timers.isReal }) { end() }
+        if !hasMail || !cell.withTimers({ $0.isReal }) { end() }
     }
 
     /// Cancels the timer.
-    func end() {
-        guard let shard = timerShard.take() else { return }
-        cell.owningSystem._withUnsafeGuaranteedRef { $0.timers.cancelTimeout(self, in: shard) }
-    }
+    func end() { if exchange(&hasTimer, with: false) { cell.withTimers { $0.cancel(self) } } }
 
     override func fire() { cell.header.post(.checkWait) }
 
@@ -83,10 +79,10 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
 
     private func startTimer(deadline: UInt64) {
         due = deadline
-        timerShard = cell.owningSystem._withUnsafeGuaranteedRef { system in
-            let shard = system.timers.shardOfCaller
-            system.timers.addTimeout(self, deadline: deadline, in: shard)
-            return shard
+        hasTimer = true
+        cell.withTimers { timers in
+            timerShard = timers.shardOfCaller
+            timers.addTimeout(self, deadline: deadline)
         }
     }
 

@@ -4,7 +4,7 @@ extension Context {
     /// Runs blocking code on this thread while another thread runs the other actors.
     ///
     /// ```swift
-    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+    /// mutating func receive(_ message: Message, _ context: borrowing Context<Message>) throws {
     ///     switch message {
     ///     case .read(let path, let reply):
     ///         reply(try context.blocking { try? String(contentsOfFile: path, encoding: .utf8) })

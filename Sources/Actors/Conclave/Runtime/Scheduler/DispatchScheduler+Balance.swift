@@ -3,6 +3,16 @@
 
 internal import Synchronization
 
+/// What one worker remembers of its last comparison.
+struct Balancing {
+    /// Nothing is compared before this time.
+    fileprivate var due: UInt64
+    /// The batch that each worker was in.
+    fileprivate var batches: [UInt32] = []
+
+    init(due: UInt64) { self.due = due }
+}
+
 extension DispatchScheduler {
     /// The minimum time between two comparisons by one worker, in nanoseconds. Each reads a cache line of all workers.
     private static var balanceInterval: UInt64 { 1_000_000 }
@@ -10,23 +20,30 @@ extension DispatchScheduler {
     /// Evens out this worker's run queue and the longest one. Called by the worker's own thread between two batches.
     ///
     /// The worker takes half of the difference: with 10 actors against 50, it takes 20. It calls this after a batch
-    /// that leaves messages, and once in `sharedQueueInterval` batches.
-    ///
-    /// - Parameter due: nothing happens before this time, which the call advances.
+    /// that leaves messages, and once in `sharedQueueInterval` batches. From a worker that has stayed in one batch
+    /// since the last comparison, it takes half of the queue, and so also the last item.
     @inline(never)
-    func balance(_ worker: WorkerPointer, due: inout UInt64) {
+    func balance(_ worker: WorkerPointer, _ last: inout Balancing) {
         // Relaxed: a hint.
         guard awake.load(ordering: .relaxed) > 1 else { return }
         let now = MonotonicClock.now
-        guard now >= due else { return }
-        due = now + Self.balanceInterval
+        guard now >= last.due else { return }
+        last.due = now + Self.balanceInterval
         // Acquiring: all workers below this number are initialised.
-        let all = UnsafeBufferPointer(start: workers, count: slotCount.load(ordering: .acquiring))
-        guard let longest = all.max(by: { $0.pointee.runQueue.length < $1.pointee.runQueue.length }) else { return }
-        let share = (longest.pointee.runQueue.length - worker.pointee.runQueue.length) / 2
-        guard share > 0 else { return }
-        for _ in 0..<share {
-            guard let item = longest.pointee.runQueue.pop() else { break }
+        let count = slotCount.load(ordering: .acquiring)
+        while last.batches.count < count { last.batches.append(0) }
+        var most = (share: 0, other: worker)
+        for index in 0..<count where workers[index] != worker {
+            let other = workers[index]
+            // Relaxed: a hint.
+            let batch = other.pointee.batches.load(ordering: .relaxed)
+            let isStuck = exchange(&last.batches[index], with: batch) == batch
+            let share = (other.pointee.runQueue.length + (isStuck ? 1 : -worker.pointee.runQueue.length)) / 2
+            if share > most.share { most = (share, other) }
+        }
+        guard most.share > 0 else { return }
+        for _ in 0..<most.share {
+            guard let item = most.other.pointee.runQueue.pop() else { break }
             worker.push(item)
         }
         // A worker that parked meanwhile may have missed an item that was between the two queues.

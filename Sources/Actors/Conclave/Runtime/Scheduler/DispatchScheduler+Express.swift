@@ -76,11 +76,14 @@ extension DispatchScheduler {
     /// - Parameter searches: the value of `ExpressQueue.searches` when this worker last searched its run queue.
     @inline(__always)
     func overtake(on worker: WorkerPointer, _ share: inout ExpressShare, _ searches: inout UInt32) -> WorkItem? {
-        // Relaxed: the slow path reads them again.
-        let isQuiet =
-            express.isEmpty && !express.needsSearch.load(ordering: .relaxed)
+        isExpressQuiet(searches) ? nil : searchAndOvertake(on: worker, &share, &searches)
+    }
+
+    /// Whether `overtake` has nothing to do. Relaxed: its slow path reads the values again.
+    @inline(__always)
+    func isExpressQuiet(_ searches: UInt32) -> Bool {
+        express.isEmpty && !express.needsSearch.load(ordering: .relaxed)
             && express.searches.load(ordering: .relaxed) == searches
-        return isQuiet ? nil : searchAndOvertake(on: worker, &share, &searches)
     }
 
     @inline(never)

@@ -1,4 +1,5 @@
-// The last awake worker looks for work for a moment before it parks.
+// The last awake worker looks for work for a moment before it parks. To put a thread to sleep and wake it costs
+// several times as much as a quick ask.
 
 internal import ConclavePlatform
 internal import Synchronization

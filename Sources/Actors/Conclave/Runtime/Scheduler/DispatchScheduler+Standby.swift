@@ -6,6 +6,7 @@ internal import Dispatch
 internal import Synchronization
 
 /// Which actors get a standby thread if they wait too long for a worker.
+@usableFromInline
 package enum Standby: UInt8, Sendable {
     case none
     case actor

@@ -37,10 +37,11 @@ extension DispatchScheduler {
         var batches = worker.pointee.batches.load(ordering: .relaxed)
         var nextSlotRuns = 0
         var lastSteal: UInt64?
-        var nextBalance = sliceEnd
+        var balancing = Balancing(due: sliceEnd)
         var spinBackoff = SpinBackoff()
         var floodBackoff = SpinBackoff()
-        // Shared work that has waited for a long batch. It overtakes the run queue, but never twice in a row.
+        // Shared work that has waited for a long batch, or an actor that is alone. It overtakes the run queue, but
+        // never twice in a row.
         var urgent: WorkItem?
         var expressShare = ExpressShare()
         var searches: UInt32 = 0
@@ -50,7 +51,7 @@ extension DispatchScheduler {
             worker.pointee.batches.store(batches, ordering: .relaxed)
             let isUrgent = urgent != nil
             let first = urgent.take() ?? overtake(on: worker, &expressShare, &searches)
-            let next = first ?? take(worker, batches, &nextSlotRuns, &nextBalance) ?? express.take()
+            let next = first ?? take(worker, batches, &nextSlotRuns, &balancing) ?? express.take()
             guard let item = next ?? search(worker, &isSearching, &lastSteal, &floodBackoff) else {
                 isSearching = true
                 if (hasWorked && spin(worker, &spinBackoff)) || park(slot) { continue } else { return }
@@ -66,8 +67,10 @@ extension DispatchScheduler {
                     if !isUrgent, !expressShare.isRunning { urgent = takeShared() }
                     worker.flushSpawnStack()
                     admitWaiting(worker)
-                    balance(worker, due: &nextBalance)
-                    worker.queue(bits: item.bits)
+                    balance(worker, &balancing)
+                    // To queue an actor that is alone would wake another worker for nothing.
+                    let isAlone = urgent == nil && worker.hasNoItems && isExpressQuiet(searches)
+                    if isAlone { urgent = item } else { worker.queue(bits: item.bits) }
                 }
             } else if let standbySlot = item.takeSlot() {
                 if let header = standbySlot.redeem(), RunnableCell(header).runBatch() {
@@ -128,11 +131,11 @@ extension DispatchScheduler {
 
     /// Returns the next item without searching other workers' queues.
     @inline(__always)
-    private func take(_ worker: WorkerPointer, _ batch: UInt32, _ nextSlotRuns: inout Int, _ nextBalance: inout UInt64)
+    private func take(_ worker: WorkerPointer, _ batch: UInt32, _ nextSlotRuns: inout Int, _ balancing: inout Balancing)
         -> WorkItem?
     {
         if batch % Self.sharedQueueInterval == 0 {
-            balance(worker, due: &nextBalance)
+            balance(worker, &balancing)
             if hasPoller.load(ordering: .relaxed) { admitWaiting(worker) }
             if let item = takeShared() { return item }
         }

@@ -42,6 +42,31 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     var shard: Int { pointee.worker.map { $0.pointee.index & 7 } ?? 8 + pointee.number & 7 }
 }
 
+/// A lock for data that threads read often and change rarely. A reader takes only its own thread's shard.
+///
+/// Each shard has a `Cache`, so that readers need not share the data's reference counts either.
+struct ShardedLock<Cache: Sendable>: ~Copyable, Sendable {
+    private let shards: Shards<Guarded<Cache>>
+
+    init(cache: Cache) { shards = Shards { Guarded(cache) } }
+
+    @inline(__always)
+    func read<Result: Sendable>(_ body: (inout Cache) -> Result) -> Result {
+        shards[ThreadState.current.shard].pointee.withLock { body(&$0) }
+    }
+
+    /// - Parameter invalidate: called for each cache, before `body`.
+    @inline(__always)
+    func write<Result>(invalidate: (inout Cache) -> Void = { _ in }, _ body: () -> Result) -> Result {
+        for index in 0..<shards.count {
+            shards[index].pointee.lock.lock()
+            invalidate(&shards[index].pointee.value.pointee)
+        }
+        defer { for index in 0..<shards.count { shards[index].pointee.lock.unlock() } }
+        return body()
+    }
+}
+
 /// A counter that threads update on separate cache lines.
 struct ShardedCount: ~Copyable, Sendable {
     private let shards = Shards { Atomic<Int>(0) }

@@ -94,10 +94,11 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
     /// Runs an actor after all others that wait for this worker. Called by the worker's own thread.
     func wakeLast(bits: UInt) {
         flushSpawnStack()
-        // Relaxed: only this thread fills the slot.
-        let isAlone = pointee.nextSlot.load(ordering: .relaxed) == 0 && pointee.runQueue.isEmpty
-        if isAlone { wakeNext(bits: bits) } else { queue(bits: bits) }
+        if hasNoItems { wakeNext(bits: bits) } else { queue(bits: bits) }
     }
+
+    /// Call it after `flushSpawnStack`, on the worker's own thread. Relaxed: only this thread fills the slot.
+    var hasNoItems: Bool { pointee.nextSlot.load(ordering: .relaxed) == 0 && pointee.runQueue.isEmpty }
 
     @usableFromInline @inline(never)
     func displaceNext(by woken: UInt) {

@@ -8,7 +8,7 @@ class Watch: @unchecked Sendable {
     let comesFirst: Bool
     private let active = Atomic<Bool>(true)
     /// The place among the target's watches. Belongs to the holder of the target's scheduling right.
-    var placeAtTarget: WaitingLine<Watch>.Ticket = 0
+    @exclusivity(unchecked) var placeAtTarget: WaitingLine<Watch>.Ticket = 0
 
     init(target: ActorCell, comesFirst: Bool = false) {
         self.target = target
@@ -36,8 +36,8 @@ final class ActorWatch: Watch, @unchecked Sendable {
     // SAFETY: only the watcher uses `placeAtWatcher` and `writer`, until `deinit`.
     let watcher: ActorCell
     /// The place among the watcher's monitors.
-    var placeAtWatcher: WaitingLine<ActorWatch>.Ticket = 0
-    private var writer: OwnedWriter<ExitReason>
+    @exclusivity(unchecked) var placeAtWatcher: WaitingLine<ActorWatch>.Ticket = 0
+    @exclusivity(unchecked) private var writer: OwnedWriter<ExitReason>
 
     init(watcher: ActorCell, target: ActorCell, _ write: @escaping MessageWriter<ExitReason>) {
         self.watcher = watcher
@@ -49,11 +49,21 @@ final class ActorWatch: Watch, @unchecked Sendable {
 
     func releaseMessage() { writer.release() }
 
-    override func deliverDown(_ reason: ExitReason) {
-        guard isActive else { return }
-        watcher.deliver { [self] destination in
-            guard isActive, let write = writer.write else { return false }
-            watcher.sideTable?.endMonitor(self)
+    override func deliverDown(_ reason: ExitReason) { if isActive { watcher.deliver(Down(self, reason)) } }
+
+    /// A `MessageSignal` would cost a second allocation.
+    private final class Down: Signal {
+        private let watch: ActorWatch
+        private let reason: ExitReason
+
+        init(_ watch: ActorWatch, _ reason: ExitReason) {
+            self.watch = watch
+            self.reason = reason
+        }
+
+        override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
+            guard watch.isActive, let write = watch.writer.write else { return false }
+            watch.watcher.withSideTable { $0.endMonitor(watch) }
             write(reason, destination)
             return true
         }

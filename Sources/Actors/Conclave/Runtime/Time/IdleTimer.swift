@@ -15,10 +15,16 @@ extension Context {
     ///
     /// Bytes that arrive on a TCP connection do not restart the wait. To drop only idle clients, call this method again
     /// in `bytesReceived`.
+    @inlinable
     public func receiveTimeout(after delay: Duration, send message: @escaping () -> Message) {
+        startIdleTimer(after: delay, messageWriter { message() })
+    }
+
+    @usableFromInline
+    func startIdleTimer(after delay: Duration, _ write: @escaping MessageWriter<Void>) {
         call { cell in
             cell.sideTable?.activities.idleTimer?.cancel()
-            let timer = IdleTimer(target: cell, delay: delay, messageWriter { message() })
+            let timer = IdleTimer(target: cell, delay: delay, write)
             cell.ensureSideTable().activities.idleTimer = timer
             incarnation.pointee.recordsActivity = true
             timer.recordActivity()
@@ -32,20 +38,22 @@ extension Context {
 
 /// A message does not move this timer. When it fires, the actor checks how long it has been idle.
 final class IdleTimer: TimerEntry, @unchecked Sendable {
-    // SAFETY: only the owning actor uses the variables, and `deinit`.
+    // SAFETY: only the owning actor uses the variables, and `deinit`. So they need no exclusivity checks.
     private let target: ActorCell
     private let delay: UInt64
-    private var writer: OwnedWriter<Void>
-    private var idleAt: UInt64 = 0
+    @exclusivity(unchecked) private var writer: OwnedWriter<Void>
+    @exclusivity(unchecked) private var idleAt: UInt64 = 0
     /// When the actor became busy; nil while it is idle.
-    private var pausedAt: UInt64?
+    @exclusivity(unchecked) private var pausedAt: UInt64?
     /// Whether the timer is in the heap, or its signal in the mailbox.
-    private var isArmed = false
+    @exclusivity(unchecked) private var isArmed = false
 
     fileprivate init(target: ActorCell, delay: Duration, _ write: @escaping MessageWriter<Void>) {
         self.target = target
         self.delay = max(1, delay.nanoseconds)
         writer = OwnedWriter(write)
+        super.init()
+        timerShard = target.withTimers { $0.shardOfCaller }
     }
 
     deinit { writer.release() }
@@ -56,7 +64,7 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
         let now = target.now
         idleAt = now.addingWithoutOverflow(delay)
         pausedAt = target.isInHold ? now : nil
-        if !exchange(&isArmed, with: true) { target.system.timers.add(self, deadline: idleAt) }
+        if !exchange(&isArmed, with: true) { target.withTimers { $0.add(self, deadline: idleAt) } }
     }
 
     func pause() { if pausedAt == nil { pausedAt = target.now } }
@@ -69,7 +77,7 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
 
     /// Requires that this is the actor's current timer.
     func cancel() {
-        target.system.timers.cancel(self)
+        target.withTimers { $0.cancel(self) }
         target.sideTable?.activities.idleTimer = nil
         target.incarnation.pointee.recordsActivity = false
         writer.release()
@@ -78,8 +86,8 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
     private func receive(at destination: UnsafeMutableRawPointer) -> Bool {
         guard target.sideTable?.activities.idleTimer === self, let write = writer.write else { return false }
         resume()
-        guard target.system.timers.now >= idleAt else {
-            target.system.timers.add(self, deadline: idleAt)
+        guard target.now >= idleAt else {
+            target.withTimers { $0.add(self, deadline: idleAt) }
             return false
         }
         isArmed = false

@@ -1,13 +1,19 @@
 internal import Synchronization
 
-/// All timers of a system, in one heap with one alarm.
+/// All timers of a system, with one alarm.
 ///
-/// The timeout of an ask first waits in a shard of `recent`, and moves to the heap whenever timers are due. A thread
-/// that needs both locks takes that of the shard first.
+/// Each shard has a heap. A frequent kind of timer chooses the shard of its thread, so that workers share no lock. The
+/// timeout of an ask first waits in the shard's `recent`, and moves to the heap whenever timers are due.
 @usableFromInline
 final class TimerService: Sendable {
-    private struct State {
+    private struct Shard: ~Copyable {
         var heap = TimerHeap()
+        var recent = RecentTimers()
+
+        mutating func emptyRecent() { recent.moveAll { heap.insert($0, deadline: $0.deadline) } }
+    }
+
+    private struct State {
         var alarm: UInt64?
         /// Made once and kept. Without a weak reference, the leak sanitizer reports the service's side table.
         var handler: (@Sendable () -> Void)?
@@ -26,9 +32,9 @@ final class TimerService: Sendable {
 
     let source: any TimeSource
     private let state = Guarded(State())
-    private let recent: Shards<Guarded<RecentTimers>>
-    /// The alarm rings no later than this. Relaxed, like `isReleased`: `takeDue` empties the shards after both have
-    /// changed. So either it finds a new timeout, or `addTimeout` sees the change.
+    private let shards: Shards<Guarded<Shard>>
+    /// The alarm rings no later than this. Relaxed, like `isReleased`: `takeDue` reads the shards after both have
+    /// changed. So either it finds a new timer, or the caller that adds it sees the change.
     private let latestAlarm = Atomic<UInt64>(.max)
     private let isReleased = Atomic(false)
 
@@ -38,7 +44,7 @@ final class TimerService: Sendable {
     init(source: any TimeSource) {
         self.source = source
         isReal = source is DispatchTimeSource
-        recent = Shards(count: isReal ? ThreadState.shardCount : 1) { Guarded(RecentTimers()) }
+        shards = Shards(count: isReal ? ThreadState.shardCount : 1) { Guarded(Shard()) }
     }
 
     @inline(__always) var now: UInt64 { isReal ? MonotonicClock.now : source.now }
@@ -47,58 +53,57 @@ final class TimerService: Sendable {
     var skipped: UInt64 { isReal ? 0 : source.skipped }
 
     /// Timers that have neither fired nor been cancelled, in no order.
-    var all: [TimerEntry] {
-        emptyShards()
-        return state.withLock { $0.heap.entries }
+    var all: some Collection<TimerEntry> {
+        (0..<shards.count).map { index in
+            shards[index].pointee.withLock { shard in
+                shard.emptyRecent()
+                return shard.heap.entries
+            }
+        }.joined()
     }
 
     /// The time after `delay`. A negative delay counts as 0.
     func deadline(after delay: Duration) -> UInt64 { now.addingWithoutOverflow(delay.nanoseconds) }
 
+    /// A value for `TimerEntry.timerShard`. In a simulation, the order of timers must not depend on the calling thread.
+    var shardOfCaller: UInt8 { isReal ? UInt8(ThreadState.current.shard) : 0 }
+
     func add(_ entry: TimerEntry, deadline: UInt64) {
-        let isEarliest = state.withLock { state in
-            state.heap.insert(entry, deadline: deadline)
-            return state.advanceAlarm(to: deadline)
+        shard(of: entry).pointee.withLock { $0.heap.insert(entry, deadline: deadline) }
+        ring(by: deadline)
+    }
+
+    /// Like `add`, for a timer that will probably be cancelled soon. Returns false if `release` has run already.
+    @discardableResult
+    func addTimeout(_ entry: TimerEntry, deadline: UInt64) -> Bool {
+        shard(of: entry).pointee.withLock { shard in
+            shard.recent.insert(entry, deadline: deadline) { shard.heap.insert($0, deadline: $0.deadline) }
         }
-        if isEarliest { rearm() }
+        ring(by: deadline)
+        return !isReleased.load(ordering: .relaxed)
     }
 
     /// Returns false if the timer has already fired or been cancelled.
     @discardableResult
-    func cancel(_ entry: TimerEntry) -> Bool { state.withLock { $0.heap.remove(entry) } }
+    func cancel(_ entry: TimerEntry) -> Bool {
+        shard(of: entry).pointee.withLock { $0.recent.remove(entry) || $0.heap.remove(entry) }
+    }
 
-    // MARK: Timeouts
+    /// Nil if the timer was never added.
+    func deadline(of entry: TimerEntry) -> UInt64? {
+        shard(of: entry).pointee.withLock { _ in entry.deadline == 0 ? nil : entry.deadline }
+    }
 
-    /// The shard for a new timeout. In a simulation, the order of timers must not depend on the calling thread.
-    var shardOfCaller: UInt8 { isReal ? UInt8(ThreadState.current.shard) : 0 }
+    private func shard(of entry: TimerEntry) -> UnsafeMutablePointer<Guarded<Shard>> { shards[Int(entry.timerShard)] }
 
-    /// Like `add`, for a timer that will probably be cancelled. Returns false if `release` has run already.
-    @discardableResult
-    func addTimeout(_ entry: TimerEntry, deadline: UInt64, in shard: UInt8) -> Bool {
-        recent[Int(shard)].pointee.withLock { $0.insert(entry, deadline: deadline) { moveToHeap($0) } }
-        if deadline <= latestAlarm.load(ordering: .relaxed) {
-            let isEarliest = state.withLock { state in
-                latestAlarm.store(deadline, ordering: .relaxed)
-                return state.advanceAlarm(to: deadline)
-            }
-            if isEarliest { rearm() }
+    @inline(__always)
+    private func ring(by deadline: UInt64) {
+        guard deadline <= latestAlarm.load(ordering: .relaxed) else { return }
+        let isEarliest = state.withLock { state in
+            latestAlarm.store(deadline, ordering: .relaxed)
+            return state.advanceAlarm(to: deadline)
         }
-        return !isReleased.load(ordering: .relaxed)
-    }
-
-    func cancelTimeout(_ entry: TimerEntry, in shard: UInt8) {
-        if !recent[Int(shard)].pointee.withLock({ $0.remove(entry) }) { cancel(entry) }
-    }
-
-    /// Nil if the timeout was never added.
-    func deadline(of entry: TimerEntry, in shard: UInt8) -> UInt64? {
-        recent[Int(shard)].pointee.withLock { _ in entry.deadline == 0 ? nil : entry.deadline }
-    }
-
-    private func moveToHeap(_ entry: TimerEntry) { state.withLock { $0.heap.insert(entry, deadline: entry.deadline) } }
-
-    private func emptyShards() {
-        for shard in 0..<recent.count { recent[shard].pointee.withLock { $0.moveAll(to: moveToHeap) } }
+        if isEarliest { rearm() }
     }
 
     // MARK: Firing
@@ -161,12 +166,26 @@ final class TimerService: Sendable {
             state.alarm = nil
             latestAlarm.store(.max, ordering: .relaxed)
         }
-        emptyShards()
-        return state.withLock { state in
-            var due: [TimerEntry] = []
-            while let entry = state.heap.popDue(at: now) { due.append(entry) }
-            if let next = state.heap.nextDeadline { _ = state.advanceAlarm(to: next) }
-            return due
+        var due: [(deadline: UInt64, entry: TimerEntry)] = []
+        var next: UInt64?
+        for index in 0..<shards.count {
+            shards[index].pointee.withLock { shard in
+                shard.emptyRecent()
+                while let entry = shard.heap.popDue(at: now) { due.append((entry.deadline, entry)) }
+                if let deadline = shard.heap.nextDeadline { next = min(next ?? .max, deadline) }
+            }
         }
+        if let next { state.withLock { _ = $0.advanceAlarm(to: next) } }
+        // The sort is stable, and merges runs that are sorted already.
+        due.sort { $0.deadline < $1.deadline }
+        return due.map { $0.entry }
+    }
+}
+
+extension ActorCell {
+    /// The timers of this actor's system. Retains nothing, because all workers would compete for the counts.
+    @inline(__always) @discardableResult
+    func withTimers<Result>(_ body: (TimerService) -> Result) -> Result {
+        owningSystem._withUnsafeGuaranteedRef { Unmanaged.passUnretained($0.timers)._withUnsafeGuaranteedRef(body) }
     }
 }

@@ -53,7 +53,8 @@ import Testing
                     reads.up()
                     return reads.value > 1
                 },
-                favorsRetry: { _ in false }
+                favorsRetry: { _ in false },
+                lastTurn: { _ in 0 }
             )
         }
 

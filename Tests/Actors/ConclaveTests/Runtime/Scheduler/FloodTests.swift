@@ -50,6 +50,40 @@ import Testing
         await system.shutdown()
     }
 
+    private final class Rounds: Sendable {
+        let count = Atomic(0)
+    }
+
+    private struct Busy: Behavior {
+        let rounds: Rounds
+
+        func receive(_ message: Int, _ context: borrowing Context<Int>) {
+            rounds.count.add(1, ordering: .relaxed)
+            context.myself.send(1)
+        }
+    }
+
+    @Test("a busy worker takes the last actor that waits behind a slow handler", .proves("mail-5"))
+    func lastBehindSlowHandler() async throws {
+        let system = ActorSystem("flood", workers: 2, watchdog: nil)
+        let rounds = Rounds()
+        let busy = try system.spawn { Busy(rounds: rounds) }
+        let actors = try (0..<3).map { _ in try system.spawn { Puppet() } }
+        let gate = DispatchSemaphore(value: 0)
+        let handled = Journal<Int>()
+        actors[0].act { _ in
+            // The second actor moves the busy one to the run queue, from which the other worker takes it.
+            busy.send(1)
+            actors[1].act { _ in handled.note(1) }
+            while rounds.count.load(ordering: .relaxed) == 0 {}
+            actors[2].act { _ in gate.wait() }
+        }
+        #expect(await handled.first(1) == [1])
+        gate.signal()
+        busy.kill()
+        await system.shutdown()
+    }
+
     @Test("a slow handler holds up no actor that a worker has taken with it", .proves("mail-5"), arguments: [2, 16])
     func slowHandler(workers: Int) async throws {
         let system = ActorSystem("flood", workers: workers, watchdog: nil)

@@ -84,17 +84,44 @@ import Testing
         #expect(due == live.map(\.deadline).sorted())
     }
 
+    private static func timer(in shard: UInt8, _ action: @escaping @Sendable () -> Void) -> TimerEntry {
+        let timer = TimerCallback { _ in action() }
+        timer.timerShard = shard
+        return timer
+    }
+
+    @Test("timers that are due together fire by deadline, whichever shards hold them")
+    func orderAcrossShards() {
+        var random = TestRandom.seeded()
+        let timers = TimerService(source: DispatchTimeSource())
+        let fired = Journal<Int>()
+        let start = timers.deadline(after: .seconds(3600))
+        for number in (0..<500).shuffled(using: &random) {
+            let shard = UInt8.random(in: 0..<UInt8(ThreadState.shardCount), using: &random)
+            let timer = Self.timer(in: shard) { fired.note(number) }
+            let deadline = start + UInt64(number)
+            if number % 2 == 0 {
+                timers.add(timer, deadline: deadline)
+            } else {
+                timers.addTimeout(timer, deadline: deadline)
+            }
+            if number % 5 == 0 { #expect(timers.cancel(timer)) }
+        }
+        timers.release()
+        #expect(fired.entries == (0..<500).filter { $0 % 5 != 0 })
+    }
+
     @Test("a timeout fires although it was added to another shard while the alarm rang")
     func shardedTimeouts() async {
         let timers = TimerService(source: DispatchTimeSource())
         for round in 0..<1000 {
             let fired = Journal<Int>()
             let shard = UInt8(round % ThreadState.shardCount)
-            timers.addTimeout(TimerCallback { _ in fired.note(1) }, deadline: timers.now, in: 0)
+            timers.addTimeout(TimerCallback { _ in fired.note(1) }, deadline: timers.now)
             // Each round adds the second timeout at another moment. No later alarm can make up for a missed one.
             let second = timers.deadline(after: .nanoseconds(round * 200))
             while timers.now < second {}
-            timers.addTimeout(TimerCallback { _ in fired.note(2) }, deadline: second, in: shard)
+            timers.addTimeout(Self.timer(in: shard) { fired.note(2) }, deadline: second)
             guard await fired.first(2).count == 2 else { break }
         }
         #expect(timers.all.isEmpty)
@@ -105,10 +132,10 @@ import Testing
     func lateTimeout() {
         let timers = TimerService(source: DispatchTimeSource())
         let fired = Counter()
-        #expect(timers.addTimeout(TimerCallback { _ in fired.up() }, deadline: .max, in: 3))
+        #expect(timers.addTimeout(Self.timer(in: 3) { fired.up() }, deadline: .max))
         timers.release()
         #expect(fired.value == 1)
-        #expect(!timers.addTimeout(TimerCallback { _ in }, deadline: .max, in: 0))
+        #expect(!timers.addTimeout(TimerCallback { _ in }, deadline: .max))
         timers.release()
     }
 }
