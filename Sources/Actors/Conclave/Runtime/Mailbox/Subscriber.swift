@@ -34,7 +34,7 @@ extension OrderedEntries<Subscriber>.All {
     /// Returns the messages for actors, and delivers the event to the other subscribers.
     ///
     /// Never inlined: a task may resume on another thread, and the compiler must not reuse the old thread's state.
-    /// - Parameter mayOverlap: two subscriptions may lead to the same key, which then gets only the later one's message.
+    /// - Parameter mayOverlap: two subscriptions may lead to one key, which then gets only the later message.
     @inline(never)
     func prepare(_ event: UnsafeRawPointer, mayOverlap: Bool) -> [Delivery] {
         var deliveries: [Delivery] = []
