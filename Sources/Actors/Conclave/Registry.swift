@@ -31,6 +31,9 @@ public final class Registry: @unchecked Sendable {
         let message: ObjectIdentifier
     }
 
+    /// The names in each shard's cache. Further ones are slower to look up, and take no more memory.
+    private static var cacheLimit: Int { 3000 }
+
     /// Caches what `lookup` has found.
     private let lock = ShardedLock(cache: [String: (cell: ActorCell, messageType: Any.Type)]())
     @exclusivity(unchecked) private var entries: [String: Entry] = [:]
@@ -63,7 +66,7 @@ public final class Registry: @unchecked Sendable {
             if let found = cache[name] { return found.messageType == message ? found.cell : nil }
             guard let entry = entries[name], entry.isVisible else { return nil }
             let type = entry.cell.header.pointee.runtime.messageType
-            cache[name] = (entry.cell, type)
+            if cache.count < Self.cacheLimit { cache[name] = (entry.cell, type) }
             return type == message ? entry.cell : nil
         }
         guard let cell else { return nil }

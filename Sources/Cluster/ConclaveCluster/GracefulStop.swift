@@ -154,10 +154,9 @@ final class GracefulStop: Sendable {
     // MARK: The membership
 
     private func stayForPeers() async {
-        let end = limit.beganAt + StoppingPeers.spread
         // The peers have their own limits.
         await limit.wait(in: .peers, progress: { self.local.now.count }) {
-            await self.peers.wait(through: .working, expectingOthersUntil: end)
+            await self.peers.wait(through: .working, expectingOthersUntil: self.limit.endOfSpread)
         }
     }
 

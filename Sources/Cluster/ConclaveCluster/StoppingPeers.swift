@@ -19,8 +19,6 @@ final class StoppingPeers: Sendable {
     }
 
     private static let pollInterval = Duration.milliseconds(10)
-    /// Stops that begin within this time count as one stop of the cluster.
-    static let spread = Nanoseconds(Duration.seconds(2))
 
     private let parts: ClusterParts
     private let state = Guarded(State())
@@ -78,7 +76,7 @@ final class StoppingPeers: Sendable {
     /// Uses Raft's members, because a server that has just started votes before its actors have a connection.
     private var mayAnyNeedVote: Bool {
         let raft = parts.replica.raft.status.current
-        guard raft.leader != nil || parts.localStatus.hasMajority else { return false }
+        guard raft.leader != nil || parts.localStatus.hasMajority, !parts.localStatus.isStranded else { return false }
         let stopping = state.withLock { $0.stopping }
         return raft.configuration.members.contains {
             $0 != parts.local.id && stopping[$0] == nil && !parts.localStatus.isClosing($0)

@@ -17,6 +17,32 @@ import Testing
         topic.subscribe(actor) { $0 }
     }
 
+    private actor Producer {
+        private(set) var isRunning = true
+
+        func stop() { isRunning = false }
+
+        func run(_ group: Group<Puppet.Message>?, _ topic: Topic<Puppet.Message>) async throws {
+            while isRunning {
+                let message = Puppet.Message.act { _ in Task { await self.stop() } }
+                if let group {
+                    try await group.broadcastWhenRoom(message)
+                } else {
+                    try await topic.publishWhenRoom(message)
+                }
+            }
+        }
+    }
+
+    @Test("a loop of calls that never wait lets the Swift actor's other calls run", arguments: [false, true])
+    func leavesSwiftActor(isTopic: Bool) async throws {
+        add(try system.spawn { Puppet() })
+        let producer = Producer()
+        try await producer.run(isTopic ? nil : group, topic)
+        #expect(await !producer.isRunning)
+        await system.shutdown()
+    }
+
     /// Returns an actor whose mailbox is full, and stays so.
     private func addStuckActor() async throws -> ActorRef<Puppet.Message> {
         let keeper = try system.spawn { Puppet() }

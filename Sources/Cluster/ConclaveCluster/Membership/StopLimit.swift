@@ -25,7 +25,12 @@ final class StopLimit: Sendable {
         self.localStatus = localStatus
     }
 
-    var beganAt: Nanoseconds { state.withLock { $0.beganAt } ?? local.now }
+    /// The stops of peers that begin before this time belong to this one. Most of a short shutdown stays for hooks.
+    var endOfSpread: Nanoseconds {
+        let beganAt = state.withLock { $0.beganAt } ?? local.now
+        let quarter = local.system.shutdownPlan?.deadline.map { Nanoseconds(count: $0).since(beganAt) / 4 }
+        return beganAt + min(Nanoseconds(Duration.seconds(2)), quarter ?? .max)
+    }
 
     /// Returns the limit of a wait that begins now. The first call in a shutdown fixes the part's deadline.
     @discardableResult

@@ -159,6 +159,15 @@ import Testing
         #expect(try world.stored() == 100)
     }
 
+    @Test("a short shutdown waits a quarter of its time for peers that still run", .proves("unique-21"))
+    func shortShutdown() throws {
+        let world = try World(2) { _, _ in World.Program() }
+        let system = try world.cluster(2).system
+        let start = world.simulation.time
+        try world.simulation.run { await system.shutdown(within: .seconds(2)) }
+        #expect((Duration.milliseconds(490) ..< .milliseconds(800)).contains(world.simulation.time - start))
+    }
+
     @Test("a server does not wait for a stopping peer if a majority remains", .proves("unique-21"))
     func majorityRemains() throws {
         let world = try World(5, pace: .milliseconds(100))

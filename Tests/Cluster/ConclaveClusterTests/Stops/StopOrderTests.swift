@@ -201,10 +201,15 @@ import Testing
         #expect(world.tally["reports"] == 1)
     }
 
-    @Test("of servers that stop one by one, only the one that ends the majority waits", .proves("unique-21"))
-    func lastServer() throws {
-        let world = try World(3)
-        for (id, wait) in [(1, 0), (2, 2), (3, 0)] as [(UInt64, Int)] {
+    @Test(
+        "of servers that stop one by one, only the one that ends the majority waits",
+        .proves("unique-21"),
+        arguments: [3, 5]
+    )
+    func lastServer(count: Int) throws {
+        let world = try World(count)
+        for id in 1...UInt64(count) {
+            let wait = id == count / 2 + 1 ? 2 : 0
             #expect((Duration.zero ..< .milliseconds(300)).contains(try world.end(.stop, [id]) - .seconds(wait)))
         }
     }

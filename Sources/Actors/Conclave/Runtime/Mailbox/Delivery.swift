@@ -1,6 +1,8 @@
 /// A message of a topic or a group for one actor, before it is sent.
 @usableFromInline
-struct Delivery {
+struct Delivery: @unchecked Sendable {
+    // SAFETY: the message was sent, and only the publisher's task uses a delivery.
+
     /// Makes the message's node for one of the membership's references. Called at most once for each delivery.
     @usableFromInline typealias MakeNode = (ActorCell) -> NodePointer
 
@@ -49,7 +51,9 @@ struct Delivery {
     private func beginSend() throws -> PendingSend? { try membership.route.beginSend(makeNode(membership.route)) }
 
     /// Sends one after another. A receiver's error does not keep the others from getting their messages.
-    nonisolated(nonsending) static func sendWhenRoom(_ deliveries: [Delivery]) async throws {
+    ///
+    /// Leaves the caller's Swift actor even if all have room, so that a loop of calls does not occupy it.
+    static func sendWhenRoom(_ deliveries: [Delivery]) async throws {
         let sender = HandlerTask.current?.actor
         count(1, for: sender)
         defer { count(-1, for: sender) }

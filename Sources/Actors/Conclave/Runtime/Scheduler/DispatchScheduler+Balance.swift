@@ -21,7 +21,8 @@ extension DispatchScheduler {
     ///
     /// The worker takes half of the difference: with 10 actors against 50, it takes 20. It calls this after a batch
     /// that leaves messages, and once in `sharedQueueInterval` batches. From a worker that has stayed in one batch
-    /// since the last comparison, it takes half of the queue, and so also the last item.
+    /// since the last comparison, it takes at least one item. More would put the oldest actors behind all others each
+    /// time that the kernel pauses a worker.
     @inline(never)
     func balance(_ worker: WorkerPointer, _ last: inout Balancing) {
         // Relaxed: a hint.
@@ -38,7 +39,8 @@ extension DispatchScheduler {
             // Relaxed: a hint.
             let batch = other.pointee.batches.load(ordering: .relaxed)
             let isStuck = exchange(&last.batches[index], with: batch) == batch
-            let share = (other.pointee.runQueue.length + (isStuck ? 1 : -worker.pointee.runQueue.length)) / 2
+            let length = other.pointee.runQueue.length
+            let share = max((length - worker.pointee.runQueue.length) / 2, isStuck ? min(length, 1) : 0)
             if share > most.share { most = (share, other) }
         }
         guard most.share > 0 else { return }

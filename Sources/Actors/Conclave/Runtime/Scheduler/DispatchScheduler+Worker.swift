@@ -40,8 +40,8 @@ extension DispatchScheduler {
         var balancing = Balancing(due: sliceEnd)
         var spinBackoff = SpinBackoff()
         var floodBackoff = SpinBackoff()
-        // Shared work that has waited for a long batch, or an actor that is alone. It overtakes the run queue, but
-        // never twice in a row.
+        // Shared work that has waited for a long batch overtakes the run queue, but never twice in a row. An actor that
+        // is alone also continues from here.
         var urgent: WorkItem?
         var expressShare = ExpressShare()
         var searches: UInt32 = 0
