@@ -200,6 +200,27 @@ import Testing
         #expect(world.tally["saved"] == 1)
     }
 
+    @Test(
+        "run throws if the lease ends during the shutdown, and kills a save or a backlog",
+        .proves("unique-20", "stop-17"),
+        arguments: [false, true],
+        [0, 100]
+    )
+    func leaseEnds(isNamed: Bool, backlog: Int) throws {
+        let world = try World(2) { cluster, tally in
+            let make: @Sendable () -> Worker = { Worker(tally: tally, hook: .seconds(3)) }
+            guard isNamed else { return World.Program(workers: [try cluster.singleton("w") { _ in make() }]) }
+            guard cluster.id == NodeID(1) else { return World.Program() }
+            let worker = try cluster.system.spawn { make() }
+            try await cluster.register(worker, as: "named")
+            return World.Program(workers: [worker])
+        }
+        try world.end(.stop, [2])
+        world[1].send(backlog)
+        #expect(try incompleteRuns(of: [1], in: world) == 1)
+        #expect(world.tally["saved"] == 0)
+    }
+
     enum Loss: CaseIterable { case none, noInstance, stuckRouter, noHost }
 
     @Test("run throws only if a reference gives up accepted messages", .proves("unique-20"), arguments: Loss.allCases)

@@ -45,6 +45,9 @@ package struct ActorHandle: Hashable, Sendable {
     /// Whether a stop restarts it.
     package var isPermanent: Bool { cell.resolved.restart == .permanent }
 
+    /// Kills a local actor. Unlike after `ActorRef.kill`, what it loses counts, so `ActorSystem.run` may throw.
+    package func kill() { cell.resolved.kill() }
+
     /// Kills a local actor, and ends its reference. If its parent would restart it, a new actor takes its place.
     package func killAndReplace() {
         let cell = cell.resolved

@@ -20,35 +20,38 @@ extension DispatchScheduler {
     /// Evens out this worker's run queue and the longest one. Called by the worker's own thread between two batches.
     ///
     /// The worker takes half of the difference: with 10 actors against 50, it takes 20. It calls this after a batch
-    /// that leaves messages, and once in `sharedQueueInterval` batches. From a worker that has stayed in one batch
-    /// since the last comparison, it takes at least one item. More would put the oldest actors behind all others each
-    /// time that the kernel pauses a worker.
+    /// that leaves messages, and once in `sharedQueueInterval` batches.
+    ///
+    /// - Returns: the oldest item of a worker that has stayed in one batch since the last comparison. The caller runs
+    ///   it next. At the end of a queue, it would lose its place each time that the kernel pauses a worker.
     @inline(never)
-    func balance(_ worker: WorkerPointer, _ last: inout Balancing) {
+    func balance(_ worker: WorkerPointer, _ last: inout Balancing) -> WorkItem? {
         // Relaxed: a hint.
-        guard awake.load(ordering: .relaxed) > 1 else { return }
+        guard awake.load(ordering: .relaxed) > 1 else { return nil }
         let now = MonotonicClock.now
-        guard now >= last.due else { return }
+        guard now >= last.due else { return nil }
         last.due = now + Self.balanceInterval
         // Acquiring: all workers below this number are initialised.
-        let count = slotCount.load(ordering: .acquiring)
-        while last.batches.count < count { last.batches.append(0) }
-        var most = (share: 0, other: worker)
-        for index in 0..<count where workers[index] != worker {
-            let other = workers[index]
+        let all = UnsafeBufferPointer(start: workers, count: slotCount.load(ordering: .acquiring))
+        while last.batches.count < all.count { last.batches.append(0) }
+        var overdue: WorkItem?
+        for (index, other) in all.enumerated() where other != worker {
             // Relaxed: a hint.
             let batch = other.pointee.batches.load(ordering: .relaxed)
             let isStuck = exchange(&last.batches[index], with: batch) == batch
-            let length = other.pointee.runQueue.length
-            let share = max((length - worker.pointee.runQueue.length) / 2, isStuck ? min(length, 1) : 0)
-            if share > most.share { most = (share, other) }
+            if isStuck, overdue == nil { overdue = other.pointee.runQueue.pop() }
         }
-        guard most.share > 0 else { return }
-        for _ in 0..<most.share {
-            guard let item = most.other.pointee.runQueue.pop() else { break }
+        guard let longest = all.max(by: { $0.pointee.runQueue.length < $1.pointee.runQueue.length }) else {
+            return overdue
+        }
+        let share = (longest.pointee.runQueue.length - worker.pointee.runQueue.length) / 2
+        guard share > 0 else { return overdue }
+        for _ in 0..<share {
+            guard let item = longest.pointee.runQueue.pop() else { break }
             worker.push(item)
         }
         // A worker that parked meanwhile may have missed an item that was between the two queues.
         notifyOfWork()
+        return overdue
     }
 }

@@ -40,8 +40,8 @@ extension DispatchScheduler {
         var balancing = Balancing(due: sliceEnd)
         var spinBackoff = SpinBackoff()
         var floodBackoff = SpinBackoff()
-        // Shared work that has waited for a long batch overtakes the run queue, but never twice in a row. An actor that
-        // is alone also continues from here.
+        // Work that has waited for a long batch overtakes the run queue, but never twice in a row. An actor that is
+        // alone also continues from here.
         var urgent: WorkItem?
         var expressShare = ExpressShare()
         var searches: UInt32 = 0
@@ -67,7 +67,9 @@ extension DispatchScheduler {
                     if !isUrgent, !expressShare.isRunning { urgent = takeShared() }
                     worker.flushSpawnStack()
                     admitWaiting(worker)
-                    balance(worker, &balancing)
+                    if let overdue = balance(worker, &balancing) {
+                        if urgent == nil, !isUrgent { urgent = overdue } else { worker.queue(bits: overdue.bits) }
+                    }
                     // To queue an actor that is alone would wake another worker for nothing.
                     let isAlone = urgent == nil && worker.hasNoItems && isExpressQuiet(searches)
                     if isAlone { urgent = item } else { worker.queue(bits: item.bits) }
@@ -135,7 +137,7 @@ extension DispatchScheduler {
         -> WorkItem?
     {
         if batch % Self.sharedQueueInterval == 0 {
-            balance(worker, &balancing)
+            if let overdue = balance(worker, &balancing) { return overdue }
             if hasPoller.load(ordering: .relaxed) { admitWaiting(worker) }
             if let item = takeShared() { return item }
         }
