@@ -7,8 +7,8 @@ internal import Synchronization
 struct Balancing {
     /// Nothing is compared before this time.
     fileprivate var due: UInt64
-    /// The batch that each worker was in.
-    fileprivate var batches: [UInt32] = []
+    /// The batch that each worker was in, and when this worker first saw that.
+    fileprivate var batches: [(number: UInt32, since: UInt64)] = []
 
     init(due: UInt64) { self.due = due }
 }
@@ -16,14 +16,15 @@ struct Balancing {
 extension DispatchScheduler {
     /// The minimum time between two comparisons by one worker, in nanoseconds. Each reads a cache line of all workers.
     private static var balanceInterval: UInt64 { 1_000_000 }
+    /// Nanoseconds. Longer than the kernel usually pauses a worker for other processes.
+    private static var stuckTime: UInt64 { 50_000_000 }
 
     /// Evens out this worker's run queue and the longest one. Called by the worker's own thread between two batches.
     ///
     /// The worker takes half of the difference: with 10 actors against 50, it takes 20. It calls this after a batch
     /// that leaves messages, and once in `sharedQueueInterval` batches.
     ///
-    /// - Returns: the oldest item of a worker that has stayed in one batch since the last comparison. The caller runs
-    ///   it next. At the end of a queue, it would lose its place each time that the kernel pauses a worker.
+    /// - Returns: the oldest item of a worker that has stayed in one batch for `stuckTime`. The caller runs it next.
     @inline(never)
     func balance(_ worker: WorkerPointer, _ last: inout Balancing) -> WorkItem? {
         // Relaxed: a hint.
@@ -33,12 +34,13 @@ extension DispatchScheduler {
         last.due = now + Self.balanceInterval
         // Acquiring: all workers below this number are initialised.
         let all = UnsafeBufferPointer(start: workers, count: slotCount.load(ordering: .acquiring))
-        while last.batches.count < all.count { last.batches.append(0) }
+        while last.batches.count < all.count { last.batches.append((0, now)) }
         var overdue: WorkItem?
         for (index, other) in all.enumerated() where other != worker {
             // Relaxed: a hint.
             let batch = other.pointee.batches.load(ordering: .relaxed)
-            let isStuck = exchange(&last.batches[index], with: batch) == batch
+            if last.batches[index].number != batch { last.batches[index] = (batch, now) }
+            let isStuck = now - last.batches[index].since >= Self.stuckTime
             if isStuck, overdue == nil { overdue = other.pointee.runQueue.pop() }
         }
         guard let longest = all.max(by: { $0.pointee.runQueue.length < $1.pointee.runQueue.length }) else {
