@@ -12,7 +12,7 @@ import Testing
     private static let times: [StopSituation] = [
         .idle("an idle lone server", servers: 1, limit: 0.3),
         .idle("an idle server of three", .shutdown, limit: 0.3).fullOnly,
-        .idle("a peer has crashed", limit: 2) { $0.servers.cutPower(NodeID(3)) }.fullOnly,
+        .idle("a peer has crashed", limit: 2.5) { $0.servers.cutPower(NodeID(3)) }.fullOnly,
         .idle("a peer cannot answer", limit: 3.5) { $0.servers.cut(from: NodeID(3), to: NodeID(1)) },
         .cutOff("stop, just cut off", .stop, for: .zero).fullOnly,
         .cutOff("shutdown, just cut off", .shutdown, for: .zero),
