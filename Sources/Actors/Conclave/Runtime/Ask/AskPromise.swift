@@ -132,7 +132,10 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         return try outcome.get()
     }
 
-    override func fire() { if isPending { end(throwing: timeoutError) } }
+    override func fire() {
+        if isPending { end(throwing: timeoutError) }
+        finishAccess()
+    }
 
     final var timeoutError: AskError { .timeout(ask: FailedAsk(asked, timeout: .nanoseconds(timeoutNanoseconds))) }
 

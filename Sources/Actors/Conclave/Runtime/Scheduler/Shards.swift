@@ -60,7 +60,9 @@ struct ShardedLock<Cache: Sendable>: ~Copyable, Sendable {
     func write<Result>(invalidate: (inout Cache) -> Void = { _ in }, _ body: () -> Result) -> Result {
         for index in 0..<shards.count {
             shards[index].pointee.lock.lock()
-            invalidate(&shards[index].pointee.value.pointee)
+            // Apart, because the thread sanitizer would count the access as a change of the lock.
+            let cache = shards[index].pointee.value
+            invalidate(&cache.pointee)
         }
         defer { for index in 0..<shards.count { shards[index].pointee.lock.unlock() } }
         return body()
