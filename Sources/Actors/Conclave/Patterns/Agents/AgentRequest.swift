@@ -32,7 +32,7 @@ final class AskedAction: Sendable {
     @usableFromInline typealias Answer = (ReplyToken) -> Void
 
     /// SAFETY: gets the address of the agent's state.
-    let run: @Sendable (UnsafeMutableRawPointer) throws -> Answer
+    private let run: @Sendable (UnsafeMutableRawPointer) throws -> Answer
     let canThrow: Bool
     let baggage: Baggage?
 

@@ -5,10 +5,9 @@
 final class Membership: Sendable {
     @usableFromInline let actor: ActorCell
     /// `actor`, or else a reference that sends by key.
-    let route: ActorCell
+    @usableFromInline let route: ActorCell
     /// Calls `ended` when the membership is over. The owner begins it.
     let watch: Watch
-    @usableFromInline let isOfKey: Bool
     private let record: KeyRecord?
 
     /// If `actor` is the actor of a key, or a mapping that it has made of itself, the membership belongs to that key.
@@ -20,7 +19,6 @@ final class Membership: Sendable {
         else {
             route = actor.cell
             watch = CallbackWatch(target: actor.cell, comesFirst: true) { _ in ended() }
-            isOfKey = false
             record = nil
             return
         }
@@ -31,7 +29,6 @@ final class Membership: Sendable {
         }
         route = parent.makeStandIn(for: Message.self, cell.label, mapping: mapping)
         self.watch = watch
-        isOfKey = true
         self.record = record
     }
 
@@ -47,7 +44,7 @@ final class Membership: Sendable {
 
     @inlinable @inline(__always)
     func send<Message>(_ message: consuming sending Message) {
-        if isOfKey { send(node: ActorRef(actor).makeNode(message)) } else { ActorRef(actor).send(message) }
+        if route === actor { ActorRef(actor).send(message) } else { send(node: ActorRef(actor).makeNode(message)) }
     }
 
     /// - Parameter node: made for `actor`. It suits each actor of the same key.

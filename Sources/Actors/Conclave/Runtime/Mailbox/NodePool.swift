@@ -37,8 +37,6 @@ struct FreeList {
 }
 
 /// Allocates mailbox nodes from a free list for each thread and size. A shared depot balances the lists.
-///
-/// Without the pool, a send from an outside thread takes 900 ns, because of page faults.
 @usableFromInline
 enum NodePool {
     /// The number of nodes moved between a thread and the depot at a time. A thread keeps fewer than two such magazines

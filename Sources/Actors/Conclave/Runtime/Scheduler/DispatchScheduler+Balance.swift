@@ -34,6 +34,17 @@ extension DispatchScheduler {
         last.due = now + Self.balanceInterval
         // Acquiring: all workers below this number are initialised.
         let all = UnsafeBufferPointer(start: workers, count: slotCount.load(ordering: .acquiring))
+        let overdue = takeOverdue(from: all, for: worker, &last, at: now)
+        takeShare(from: all, for: worker)
+        return overdue
+    }
+
+    private func takeOverdue(
+        from all: UnsafeBufferPointer<WorkerPointer>,
+        for worker: WorkerPointer,
+        _ last: inout Balancing,
+        at now: UInt64
+    ) -> WorkItem? {
         while last.batches.count < all.count { last.batches.append((0, now)) }
         var overdue: WorkItem?
         for (index, other) in all.enumerated() where other != worker {
@@ -43,17 +54,18 @@ extension DispatchScheduler {
             let isStuck = now - last.batches[index].since >= Self.stuckTime
             if isStuck, overdue == nil { overdue = other.pointee.runQueue.pop() }
         }
-        guard let longest = all.max(by: { $0.pointee.runQueue.length < $1.pointee.runQueue.length }) else {
-            return overdue
-        }
+        return overdue
+    }
+
+    private func takeShare(from all: UnsafeBufferPointer<WorkerPointer>, for worker: WorkerPointer) {
+        guard let longest = all.max(by: { $0.pointee.runQueue.length < $1.pointee.runQueue.length }) else { return }
         let share = (longest.pointee.runQueue.length - worker.pointee.runQueue.length) / 2
-        guard share > 0 else { return overdue }
+        guard share > 0 else { return }
         for _ in 0..<share {
             guard let item = longest.pointee.runQueue.pop() else { break }
             worker.push(item)
         }
         // A worker that parked meanwhile may have missed an item that was between the two queues.
         notifyOfWork()
-        return overdue
     }
 }

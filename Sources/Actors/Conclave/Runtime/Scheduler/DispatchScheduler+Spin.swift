@@ -1,5 +1,4 @@
-// The last awake worker looks for work for a moment before it parks. To put a thread to sleep and wake it costs
-// several times as much as a quick ask.
+// The last awake worker looks for work for a moment before it parks.
 
 internal import ConclavePlatform
 internal import Synchronization
