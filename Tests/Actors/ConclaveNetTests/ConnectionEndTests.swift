@@ -56,7 +56,7 @@ extension Loopback {
         @Test("a loss after a half-close ends an actor that has endless work", arguments: Watcher.allCases)
         func endlessWork(watcher: Watcher) async throws {
             let warnings = Inbox<LogLine>()
-            system.onLog(from: .warning) { warnings.add($0) }
+            system.onWarning { warnings.add($0) }
             let hooks = Hooks(received: { _, _, context in
                 context.run({ try await Task.sleep(for: .seconds(3600)) }, then: { _ in Code { _, _ in } })
             })

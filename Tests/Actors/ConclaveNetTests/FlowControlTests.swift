@@ -154,7 +154,7 @@ extension Loopback {
             let system = ActorSystem("relay", workers: 2, failureOutput: .none)
             let exits = system.collectExits()
             let events = Inbox<String?>()
-            system.onLog(from: .warning) { events.add($0.fields["event"]) }
+            system.onWarning { events.add($0.fields["event"]) }
             let front = try Socket.listen(on: .loopback(port: 0))
             let back = try Socket.listen(on: .loopback(port: 0))
             try startRelay(on: front, to: HostAddress(try #require(back.localAddress)), in: system)

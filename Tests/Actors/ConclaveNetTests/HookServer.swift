@@ -83,6 +83,11 @@ extension ActorSystem {
         onEvent { if case .actorStopped(_, let reason) = $0 { exits.add(reason) } }
         return exits
     }
+
+    /// Leaves out the watchdog's warning, which a busy machine can cause in any handler.
+    func onWarning(_ handler: @escaping @Sendable (LogLine) -> Void) {
+        onLog(from: .warning) { if $0.fields["event"] != "workerBlocked" { handler($0) } }
+    }
 }
 
 extension ExitReason {

@@ -52,7 +52,7 @@ extension Loopback {
         func cancelsWork() async throws {
             let server = try HookServer(options: SpawnOptions(onStop: .cancelHandler))
             let warnings = Guarded<[String]>([])
-            server.system.onLog(from: .warning) { line in warnings.withLock { $0.append(line.text) } }
+            server.system.onWarning { line in warnings.withLock { $0.append(line.text) } }
             let (client, actor) = try await server.connect()
             let runs = Inbox<Void>()
             actor.send(
@@ -107,7 +107,7 @@ extension Loopback {
             })
             let server = try HookServer(hooks)
             let warnings = Guarded<[String?]>([])
-            server.system.onLog(from: .warning) { line in warnings.withLock { $0.append(line.fields["event"]) } }
+            server.system.onWarning { line in warnings.withLock { $0.append(line.fields["event"]) } }
             let (client, actor) = try await server.connect()
             let count = try await fillKernel(of: actor)
             if closesOutput { await actor.inspect { $0.closeOutput() } }
@@ -153,7 +153,7 @@ extension Loopback {
         func stalled(finishes: Bool) async throws {
             let server = try HookServer()
             let lines = Inbox<LogLine>()
-            server.system.onLog(from: .warning) { if $0.fields["event"] == "outputDropped" { lines.add($0) } }
+            server.system.onWarning { if $0.fields["event"] == "outputDropped" { lines.add($0) } }
             let (client, actor) = try await server.connect()
             await actor.inspect { connection in
                 try connection.send(filler(12_000_000))
@@ -183,7 +183,7 @@ extension Loopback {
             await #expect(processExitsWith: .success) {
                 let system = ActorSystem("exhausted")
                 let events = Inbox<String?>()
-                system.onLog(from: .warning) { events.add($0.fields["event"]) }
+                system.onWarning { events.add($0.fields["event"]) }
                 let socket = try Socket.listen(on: .loopback(port: 0))
                 let hooks = Hooks()
                 try system.spawn { Listener(on: socket) { Hooked(connection: $0, hooks: hooks) } }
@@ -204,7 +204,7 @@ extension Loopback {
         func full() async throws {
             let system = ActorSystem("full")
             let events = Inbox<String?>()
-            system.onLog(from: .warning) { events.add($0.fields["event"]) }
+            system.onWarning { events.add($0.fields["event"]) }
             let socket = try Socket.listen(on: .loopback(port: 0))
             try system.spawn(options: SpawnOptions(shutdown: .default)) {
                 Listener(on: socket, maximumConnections: 1) { Hooked(connection: $0, hooks: Hooks()) }

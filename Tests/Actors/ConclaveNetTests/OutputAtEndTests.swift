@@ -21,7 +21,7 @@ extension Loopback {
         init() throws {
             let hooks = Hooks(stopping: { [stopped] _, _ in stopped.add(()) })
             server = try HookServer(hooks, system: clock.makeSystem())
-            server.system.onLog(from: .warning) { [weak self] line in
+            server.system.onWarning { [weak self] line in
                 if line.level == .warning { self?.warnings.withLock { $0.append(line) } }
             }
         }

@@ -67,7 +67,7 @@ extension Loopback {
         func warning() async throws {
             let lines = Inbox<String>()
             let count = Guarded(0)
-            system.onLog(from: .warning) { line in
+            system.onWarning { line in
                 guard line.text.contains("readAheadLimitBytes") else { return }
                 count.withLock { $0 += 1 }
                 lines.add(line.text)

@@ -119,7 +119,7 @@ import Testing
     @Test("an actor that ends is skipped, and its loss is a warning", .proves("name-8"), arguments: [false, true])
     func ending(isTopic: Bool) async throws {
         let warnings = Journal<String>()
-        system.onLog(from: .warning) { warnings.note($0.text) }
+        system.onLog(from: .warning) { if $0.fields["event"] != "workerBlocked" { warnings.note($0.text) } }
         let stuck = try await addStuckActor()
         let journal = Journal<String>()
         add(try system.spawn { Puppet(journal) })
