@@ -73,7 +73,11 @@ import Testing
                     let specimen = Specimen(kind, failsToStart: true, failureOutput: .standardError)
                     if Self.startedElsewhere.contains(kind) {
                         try await specimen.start(SpawnOptions(restart: .temporary))
-                        #expect(try await specimen.outcome() == ["failed", "ended failed(Planned())"], "\(kind)")
+                        // A key keeps its message and starts again and again, which prints nothing more.
+                        let starts = kind == .keyed ? 2 : 1
+                        try await waitUntil { specimen.life.count >= 2 * starts }
+                        let life = kind == .keyed ? Array(specimen.life.prefix(2 * starts)) : specimen.life
+                        #expect(life == (0..<starts).flatMap { _ in ["failed", "ended failed(Planned())"] }, "\(kind)")
                     } else {
                         await #expect(throws: Planned.self, "\(kind)") { try await specimen.start() }
                     }
