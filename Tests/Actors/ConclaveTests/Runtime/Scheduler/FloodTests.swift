@@ -46,7 +46,8 @@ import Testing
         let system = ActorSystem("flood", workers: workers)
         let sinks = try (0..<60).map { _ in try system.spawn { Sink() } }
         for number in 0..<2_000 { for sink in sinks { sink.send(.add(number)) } }
-        for sink in sinks { #expect(try await sink.ask { .list($0) } == Array(0..<2_000)) }
+        // The first ask waits for almost the whole flood, which takes seconds under the thread sanitizer.
+        for sink in sinks { #expect(try await sink.ask(timeout: .seconds(45)) { .list($0) } == Array(0..<2_000)) }
         await system.shutdown()
     }
 
