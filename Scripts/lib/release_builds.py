@@ -8,11 +8,13 @@ import tempfile
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from cluster import ROOT, CheckFailed, OutOfTime, ToolMissing, check, require_tool, say
+from cluster import ROOT, ToolMissing, check, require_tool, say
 
 COMMITS = {"0.1.0": "24722d5", "0.2.0": "714f3e8", "0.3.0": "0a85742", "0.4.0": "c386541", "0.5.0": "50a9e24",
-           "0.6.0": "54a15e4a", "0.7.0": "dc7995fe", "0.8.0": "7736440e", "0.9.0": "06e957c0"}
+           "0.6.0": "54a15e4a", "0.7.0": "dc7995fe", "0.8.0": "7736440e", "0.9.0": "06e957c0",
+           "0.10.0": "dd606c88"}
 LAST_RELEASE = list(COMMITS)[-1]
+SHOWN_LOGS, SHOWN_LINES = 6, 30
 
 
 def sources() -> Path:
@@ -73,14 +75,22 @@ def build_program(package: Path, program: str, configuration: str, variables: di
     return str(package / ".build" / configuration / program)
 
 
+def show_logs(folder: Path) -> None:
+    """Prints the end of the newest logs, because a machine of CI keeps only the output."""
+    for log in sorted(folder.rglob("*.log"), key=lambda file: file.stat().st_mtime)[-SHOWN_LOGS:]:
+        lines = log.read_text(errors="replace").splitlines()[-SHOWN_LINES:]
+        say("\n".join([f"--- the end of {log.relative_to(folder)}", *lines]))
+
+
 @contextlib.contextmanager
 def work_folder(keep: bool) -> Iterator[Path]:
     """A temporary folder. It also stays after a failure, because it has the servers' logs."""
     folder = Path(tempfile.mkdtemp(prefix="conclave-release-"))
     try:
         yield folder
-    except (CheckFailed, OutOfTime):
+    except BaseException:
         keep = True
+        show_logs(folder)
         raise
     finally:
         if keep:

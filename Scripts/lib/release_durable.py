@@ -9,7 +9,7 @@ import json
 import pathlib
 import time
 from collections.abc import Iterator
-from typing import Any, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 import release_inspector
 from cluster import CheckFailed, check, eventually, free_base_port
@@ -46,6 +46,8 @@ class Content(TypedDict):
     repeats: dict[str, str]
     # The highest fencing token.
     token: int
+    # From data format 8: deleted keys that have kept a job. Their neighbours "orphaning" must get no outcome.
+    keeping: NotRequired[list[str]]
 
 
 class Servers:
@@ -118,6 +120,8 @@ def write_part(servers: Servers, part: str) -> list[str]:
     kept += [f"sendGuarded {part}:{key} first" for key in ("retried", "discarded")]
     busy = [f"write {part}:busy {number}" for number in range(KEPT_ANSWERS + 3)]
     deleted = [f"startDistant {part}:deleted first", f"delete {part}:deleted second", f"write {part}:old first"]
+    deleted += [f"startJob {part}:orphaning first", f"delete {part}:orphaning second"]
+    deleted += [f"startJob {part}:keeping first", f"deleteKeepingJobs {part}:keeping second"]
     for number, words in enumerate(kept + busy + deleted):
         servers.call(words, server=number % 3 + 1)
 
@@ -153,7 +157,8 @@ def record(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) ->
         began = time.monotonic()
         servers.call("startSoon soon first")
         servers.command(f"backup {backup / 'backup'}")
-        content = Content(actors=servers.command("describe"), repeats=repeats, token=token)
+        content = Content(actors=servers.command("describe"), repeats=repeats, token=token,
+                          keeping=[f"{part}:keeping" for part in PARTS])
         servers.expect_actors(content["actors"])
     check(time.monotonic() - began < SOON_SECONDS, "a timer fired during the recording. Use a less busy machine")
     for server in data.iterdir():
@@ -176,8 +181,9 @@ def await_due_timer(servers: Servers, actors: Actors) -> None:
     servers.await_actors(actors)
 
 
-def resume(servers: Servers, actors: Actors) -> None:
-    """Lets all that waited in the data take effect, and changes `actors` to the result."""
+def resume(servers: Servers, content: Content) -> None:
+    """Lets all that waited in the data take effect, and changes the content's actors to the result."""
+    actors = content["actors"]
     servers.on_all("host-archive")
     filed = [f"{part} {rest}" for part in PARTS for rest in ("1 both 2", "- second 3", "4 - 5")]
     actors["archive"].update(state={"lines": filed}, waiting=0)
@@ -193,7 +199,11 @@ def resume(servers: Servers, actors: Actors) -> None:
         # Data format 3 has no jobs.
         if f"{part}:job" in actors:
             add_lines(actors[f"{part}:job"], "first done")
+    for key in content.get("keeping", []):
+        actors[key] = copy.deepcopy(actors["tail:job"])
+        actors[key]["state"]["lines"] = ["first done"]
     servers.on_all("run-jobs")
+    eventually(lambda: not servers.command("jobs describe")["jobs"], PATIENCE, "all jobs end", pause=0.2)
     servers.await_actors(actors)
 
 
@@ -239,7 +249,7 @@ def verify_data(archive: pathlib.Path, content: Content, program: pathlib.Path, 
                 await_due_timer(servers, content["actors"])
             # The other messages of the release wait until they have also been in a snapshot of this build.
             if start == 2:
-                resume(servers, content["actors"])
+                resume(servers, content)
             verify_calls(servers, content, start)
             verify_tokens(servers, content, start)
             # Some metrics appear after a server's first turn. Only a single server is sure to have run one.
@@ -258,7 +268,7 @@ def verify_with_server_down(archive: pathlib.Path, content: Content, program: pa
         servers.expect_actors(actors)
         servers.on_all("host")
         await_due_timer(servers, actors)
-        resume(servers, actors)
+        resume(servers, content)
         verify_calls(servers, content, 0)
         verify_tokens(servers, content, 0)
         servers.call("startJob new:job first")

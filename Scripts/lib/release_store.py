@@ -6,7 +6,7 @@ import json
 import pathlib
 import subprocess
 from collections.abc import Iterator, Sequence
-from typing import Any, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 from cluster import CheckFailed, Client, Cluster, ReplyError, check, eventually
 from release_support import (
@@ -47,6 +47,8 @@ class Content(TypedDict):
     members: dict[str, str]
     cluster_id: str
     snapshot_index: int
+    # From data format 8: the setting notify-keyspace-events.
+    notifications: NotRequired[str]
 
 
 def shown(value: bytes | None) -> str | None:
@@ -68,6 +70,11 @@ def read_deadlines(port: int, keys: Sequence[str]) -> dict[str, int]:
 def read_members(port: int) -> dict[str, str]:
     members = map(fields, require(port, "RAFT.NODE"))
     return {str(member["id"]): member["standing"].decode() for member in members}
+
+
+def read_notifications(port: int) -> str:
+    letters: bytes = require(port, "CONFIG", "GET", "notify-keyspace-events")[1]
+    return letters.decode()
 
 
 # Recording. A word that starts with @ is a key.
@@ -149,6 +156,7 @@ class Writer:
         require(self.port, "RAFT.SESSION", "END", self.ended_sessions[-1])
 
     def write_snapshot_and_tail(self, ports: Sequence[int]) -> None:
+        require(self.port, "CONFIG", "SET", "notify-keyspace-events", "Ex")
         require(self.port, "SET", self.key("flushed"), "a")
         require(self.port, "FLUSHALL")
         self.write("snapshot")
@@ -156,6 +164,9 @@ class Writer:
             require(port, "DBSIZE")
             require(port, "RAFT.SNAPSHOT")
         self.write("tail")
+        # The tail of a sole server leaves the setting to its snapshot.
+        if len(ports) > 1:
+            require(self.port, "CONFIG", "SET", "notify-keyspace-events", "Kg")
         require(self.port, "DEL", "snapshot:old-1")
         require(self.port, "APPEND", "snapshot:old-2", "changed in the tail")
 
@@ -172,6 +183,7 @@ class Writer:
             members=read_members(self.port),
             cluster_id=info[0]["cluster_id"].decode(),
             snapshot_index=min(server["snapshot_index"] for server in info),
+            notifications=read_notifications(self.port),
         )
         check(content["snapshot_index"] > 0, "a server has no snapshot")
         require(self.port, "SET", SHORT_LEASE, "a", "PX", 1000)
@@ -247,6 +259,8 @@ def verify_content(port: int, content: Content, is_restored: bool) -> None:
     keys = sorted({key.decode("latin-1") for key in require(port, "KEYS", "*")} | content["values"].keys())
     expect("the value of", read_values(port, keys), content["values"])
     expect("the deadline of", read_deadlines(port, keys), content["deadlines"])
+    letters = read_notifications(port)
+    check(letters == content.get("notifications", ""), f"notify-keyspace-events is '{letters}'")
     if is_restored:
         return
     expect("member", read_members(port), content["members"])

@@ -23,11 +23,11 @@ PATIENCE = 120
 PROCESS_FILES = {"log", "pid", "lock", "LOCK"}
 
 # The codes of errors that an election or a slow disk can cause.
-TRANSIENT_ERRORS = ("OVERLOADED", "NOLEADER", "STOPPING", "BUSY", "CLUSTERDOWN", "TIMEOUT", "UNKNOWN")
+TRANSIENT_ERRORS = ("OVERLOADED", "NOLEADER", "STOPPING", "TIMEOUT", "UNKNOWN")
 
 # The folders that are also opened with a server down. The first three have the oldest versions of an actor cluster's
-# table. A build must raise those versions without the third server.
-WITH_SERVER_DOWN = ("0.2.0", "0.3.0", "0.4.0", LAST_RELEASE)
+# table, and 0.9.0 has the last before data format 8. A build must raise those versions without the third server.
+WITH_SERVER_DOWN = ("0.2.0", "0.3.0", "0.4.0", "0.9.0", LAST_RELEASE)
 
 
 def new_folder(work: pathlib.Path) -> pathlib.Path:

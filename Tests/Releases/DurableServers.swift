@@ -21,7 +21,7 @@ struct Notebook: DurableBehavior, Sendable {
     static let century = Duration.seconds(100 * 365 * 86_400)
 
     enum Action: String, Codable {
-        case write, refuse, answerAtLength, delete, forward, open, startJob
+        case write, refuse, answerAtLength, delete, deleteKeepingJobs, forward, open, startJob
         case sendGuarded, startGuarded, repeatGuarded, startSoon, startDistant, startAndCancel, startTicking
     }
 
@@ -77,6 +77,7 @@ struct Notebook: DurableBehavior, Sendable {
         switch action {
         case .write, .refuse, .answerAtLength: break
         case .delete: turn.delete()
+        case .deleteKeepingJobs: turn.delete(keepingJobs: true)
         case .open: isOpen = true
         case .startJob: try turn.start(Errand(text: text))
         case .forward:

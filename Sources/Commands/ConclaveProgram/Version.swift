@@ -1,1 +1,1 @@
-package let conclaveVersion = "0.10.0-dev"
+package let conclaveVersion = "0.11.0-dev"

@@ -89,7 +89,7 @@ private struct Poller: Behavior {
         for code in codes { #expect(try replay(code, crowd).replayCode == code) }
     }
 
-    @Test("a code without a fingerprint, as release 0.9.0 has printed it, is refused")
+    @Test("a code without a fingerprint is refused")
     func oldCode() throws {
         let failure = try replay("0-1") { try auction($0, bidders: [1]) }
         #expect(failure.description.tells("is not the code of a run", "release", "explore(seeds:)"))

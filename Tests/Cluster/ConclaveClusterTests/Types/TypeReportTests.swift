@@ -156,7 +156,7 @@ private struct Notebook: DurableBehavior {
     @Test(
         "the data of each release is checked",
         .proves("types-3"),
-        arguments: ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"]
+        arguments: ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0"]
     )
     func releases(release: String) throws {
         func unpack(_ archive: String) throws { try unpackRecording("\(release)/\(archive)", into: folder.path) }
