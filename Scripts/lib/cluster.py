@@ -83,7 +83,7 @@ def stable_leader() -> tuple[str, ...]:
 
 def is_transient(reply: object) -> bool:
     """With --untimed, whether an election or a stalled disk explains a reply. Clients then repeat the command."""
-    return not _is_timed and isinstance(reply, str) and reply.startswith(("NOLEADER", "OVERLOADED", "CLUSTERDOWN", "TIMEOUT"))
+    return not _is_timed and isinstance(reply, str) and reply.startswith(("NOLEADER", "OVERLOADED", "TIMEOUT"))
 
 
 def arguments(description, time_bound):

@@ -41,6 +41,6 @@ class CounterWriter(threading.Thread):
             self.times.append(time.monotonic())
         elif reply.startswith(("TIMEOUT", "UNKNOWN")):
             return
-        elif not reply.startswith(("NOLEADER", "OVERLOADED", "STOPPING", "CLUSTERDOWN", "BUSY")):
+        elif not reply.startswith(("NOLEADER", "OVERLOADED", "STOPPING")):
             self._errors.add(reply)
         self._unknown -= 1

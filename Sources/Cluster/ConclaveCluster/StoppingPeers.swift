@@ -102,10 +102,7 @@ final class StoppingPeers: Sendable {
             }
         }
         do {
-            // A peer on the last release answers no, also while it stops.
-            guard try await isUpTo(.done) else {
-                return parts.localStatus.isClosing(peer) ? .stops(hasPassed: true) : .runs
-            }
+            guard try await isUpTo(.done) else { return .runs }
             return .stops(hasPassed: try await !isUpTo(stage))
         } catch AskError.timeout {
             return .timedOut

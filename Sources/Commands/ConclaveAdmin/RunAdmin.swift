@@ -103,8 +103,8 @@ private func command(_ options: AdminOptions, _ words: [String]) throws(CommandF
             )
         }
         switch answer.result {
-        case .success(.failure(let error)) where ["NOLEADER", "CLUSTERDOWN", "STOPPING"].contains(error.code):
-            // The change was not made, but another server may know a leader. The last release says CLUSTERDOWN.
+        case .success(.failure(let error)) where ["NOLEADER", "STOPPING"].contains(error.code):
+            // The change was not made, but another server may know a leader.
             last = CommandFailure(code: .errorReply, message: "\(error.code) \(error.message)".printable)
         case .success(let reply): return reply
         case .failure(let failure): last = last ?? failure

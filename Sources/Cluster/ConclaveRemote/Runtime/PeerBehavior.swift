@@ -85,7 +85,6 @@ struct PeerBehavior: Behavior {
     private mutating func begin(_ process: UInt64, _ limit: Int, _ context: borrowing Context<Message>) {
         let session = Session(peer, process: process, messageLimitBytes: limit, actor: context.myself)
         self.session = session
-        if !options.errors.isEmpty { session.post(.cancel(reply: FrameRecord.takesEncodedErrors), .none) }
         peer.begin(session)
     }
 

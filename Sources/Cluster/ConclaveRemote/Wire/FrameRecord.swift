@@ -50,10 +50,6 @@ enum FrameRecord {
     /// Returns the `Weight` of a mapped reference.
     case release(export: UInt64, weight: UInt64)
 
-    /// A `cancel` with this number says that its sender reads an `EncodedError`. A peer on the last release sends none
-    /// without it. No reply has the number. It is the first record of an association, so it precedes each ask.
-    static let takesEncodedErrors = UInt64.max
-
     fileprivate enum Tag: UInt8 {
         case message, piece, receipt, credit, thrown, dropped, cancel, watch, down, stop, link, unlink, exit, release
     }
