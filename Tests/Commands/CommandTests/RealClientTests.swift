@@ -108,8 +108,7 @@ struct RealClientTests {
         let reader = try RawClient(cluster.clientAddress(other))
         try await onOwnThread {
             try writer.insist("CONFIG SET notify-keyspace-events E$")
-            // The leader may have to wait for the versions of its members.
-            while cluster.service(other)?.hub.keyEvents.selectsChannels != true { try reader.insist("DEL a") }
+            try reader.insist("STRLEN a")
             if takesSnapshot { try reader.insist("RAFT.SNAPSHOT") }
         }
         await cluster.stop(other)
@@ -123,19 +122,15 @@ struct RealClientTests {
         await cluster.shutdown()
     }
 
-    @Test("notifications that were turned on while a founder was missing reach it later")
-    func lateAdmission() async throws {
-        let cluster = try TestCluster.ofStore(3)
-        let first = await cluster.settledLeader()
-        await cluster.stop(first)
-        let client = try RawClient(cluster.clientAddress(await cluster.leader(other: first)))
-        try await onOwnThread { try client.insist("CONFIG SET notify-keyspace-events Ex") }
-        try cluster.start(first)
-        try await onOwnThread {
-            while cluster.service(first)?.information.store.keyEvents.selectsChannels != true {
-                try client.insist("DEL a")
-            }
-        }
+    @Test("notifications that an earlier leader has only announced become stored")
+    func announced() async throws {
+        let cluster = try TestCluster.ofStore(1)
+        let server = await cluster.settledLeader()
+        let service = try #require(cluster.service(server))
+        let selection = try #require(KeyEventSelection(Bytes("Ex".utf8)))
+        service.server.propose(selection.announcement.bytes, CommandCompletion<KeyValueMachine> { _ in })
+        let client = try RawClient(cluster.clientAddress(server))
+        try await onOwnThread { while service.information.store.keyEvents != selection { try client.insist("DEL a") } }
         await cluster.shutdown()
     }
 
@@ -151,6 +146,7 @@ struct RealClientTests {
         for _ in 0..<2 {
             try await onOwnThread { try RawClient(cluster.clientAddress(other)).insist("STRLEN a") }
             #expect(cluster.service(other)?.hub.keyEvents.description == "xE")
+            try await onOwnThread { try RawClient(cluster.clientAddress(other)).insist("RAFT.SNAPSHOT") }
             await cluster.stop(other)
             try cluster.start(other)
         }

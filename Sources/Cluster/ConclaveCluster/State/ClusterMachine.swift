@@ -184,7 +184,7 @@ package struct ClusterMachine: StateMachine, CommandStamper, BaselineVersioned {
 
     package static var machineVersion: Int { Int(StoredVersion.latest.rawValue) }
 
-    package static var baselineVersion: Int { Int(StoredVersion.v4.rawValue) }
+    package static var baselineVersion: Int { Int(StoredVersion.automatic.rawValue) }
 
     package static func requiredVersion(of command: ArraySlice<UInt8>) -> Int { Int(command.first ?? 0) }
 

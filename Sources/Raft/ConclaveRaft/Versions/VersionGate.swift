@@ -1,8 +1,8 @@
 import RaftCore
 
-/// A state machine of this package, whose oldest version follows from the protocol between servers.
+/// A state machine of this package, which runs only beside this release and the last one.
 package protocol BaselineVersioned {
-    /// The `machineVersion` that every build has which can link to this one. Commands up to it need no reports.
+    /// The last release's `machineVersion`. Commands up to it need no reports.
     static var baselineVersion: Int { get }
 }
 

@@ -49,7 +49,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper, BaselineVersioned 
     /// written only after such a write.
     package static var machineVersion: Int { KeyEventSelection.version }
 
-    package static var baselineVersion: Int { TimeRepair.version }
+    package static var baselineVersion: Int { KeyEventSelection.version }
 
     package static func requiredVersion(of command: ArraySlice<UInt8>) -> Int {
         if selectsKeyEvents(command) { return KeyEventSelection.version }

@@ -40,8 +40,8 @@ package struct KeyEventSelection: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-// The log admits its first `selectKeyEvents` only when every member is known to read it. Until then, an announcement
-// brings the selection to all servers. It consists of two reads, so it changes no store, and each build can apply it.
+// If the leader does not admit `selectKeyEvents`, an announcement brings the selection to all servers: see
+// `KeyEventsProposer`. It consists of two reads, so it changes no store, and each build can apply it.
 extension KeyEventSelection {
     private static var announcementMark: KeyValueWrite { .read(.length(key: Bytes(text: "notify-keyspace-events"))) }
 

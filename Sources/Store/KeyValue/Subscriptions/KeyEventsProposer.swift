@@ -3,8 +3,8 @@ import ConclaveRaft
 
 /// Proposes an announced `notify-keyspace-events` until the store has it.
 ///
-/// The cluster admits its first selection only when every member is known to read it. While one is down or has an older
-/// build, servers know the selection only from its announcement, which no snapshot keeps.
+/// A leader whose baseline is below `KeyEventSelection.version` admits no first selection while a member is down.
+/// Servers then know the selection only from its announcement, which no snapshot keeps.
 struct KeyEventsProposer: Behavior {
     enum Message: RoutineMessage, Sendable {
         case announced

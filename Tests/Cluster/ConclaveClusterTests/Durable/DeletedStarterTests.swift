@@ -89,6 +89,25 @@ private struct FirstWins: DurableBehavior {
         #expect(try servers.state(of: FirstWins.self, key: "a")?.lateCount == (keepsJobs ? 7 : 0))
     }
 
+    @Test("a new cluster with a member down discards outcomes from its first turn", .proves("job-9"))
+    func absentMember() throws {
+        let simulation = Simulation(seed: 1)
+        let servers = try SimulatedActorCluster(simulation, servers: 3) { $0.id }
+        try simulation.advance(by: .seconds(3))
+        servers.kill(NodeID(3))
+        try simulation.advance(by: .seconds(10))
+        let cluster = try #require(servers.cluster(on: NodeID(1)))
+        _ = try simulation.run {
+            try cluster.run(FirstWins.job) { number, _ in number }
+            return try await cluster.host(FirstWins.self).ask("a") { .start(keepsJobs: false, $0) }
+        }
+        try simulation.advance(by: .seconds(5))
+        #expect(try servers.state(of: FirstWins.self, key: "a")?.lateCount == 0)
+        try servers.restart(NodeID(3))
+        try simulation.advance(by: .seconds(5))
+        #expect(servers.cluster(on: NodeID(3))?.replica.view.content.shards.version == .v5)
+    }
+
     @Test("a job that ends before a large deletion reaches it has no outcome", .proves("job-9"))
     func largeDeletion() throws {
         var log = try JobMachine()

@@ -14,7 +14,7 @@ private struct Rig {
     var reserveBytes = 0
     private(set) var warnings: [String] = []
 
-    init(_ options: JobOptions = JobOptions(), jobBytes: [Int], version: StoredVersion = .v3) throws {
+    init(_ options: JobOptions = JobOptions(), jobBytes: [Int], version: StoredVersion = .automatic) throws {
         log = try JobMachine()
         try log.apply(.upkeep(version: version))
         let process = ServerProcess(server: NodeID(2), process: 2)
@@ -93,9 +93,9 @@ private struct Rig {
         try rig.run()
         #expect(rig.tokens.isEmpty)
         #expect(rig.log.snapshot.first == 4 && rig.log.commands.allSatisfy { $0[0] <= 2 })
-        try rig.log.apply(.upkeep(version: .v3))
+        try rig.log.apply(.upkeep(version: .automatic))
         try rig.run()
-        #expect(rig.log.snapshot.first == 5 && rig.log.jobs.kinds.values.flatMap(\.running.values) == [2])
+        #expect(rig.log.snapshot.first == 7 && rig.log.jobs.kinds.values.flatMap(\.running.values) == [2])
         for token in rig.tokens { rig.core.ended(token, .returned([1])) }
         try rig.run()
         #expect(rig.keys.isEmpty)

@@ -115,7 +115,7 @@ import Testing
         }
     }
 
-    @Test("a server offers no kind until the table is upgraded", arguments: [StoredVersion.v0, .v1, .v2])
+    @Test("a server offers no kind until the table is upgraded", arguments: [StoredVersion.v0, .v1, .v2, .v3, .v4])
     func olderTable(version: StoredVersion) throws {
         let rig = try OwnerRig(seed: 1)
         var view = rig.core.owned.view
@@ -132,7 +132,7 @@ import Testing
             for effect in effects {
                 switch effect {
                 case .upkeep:
-                    core.upkept(.failure(.notAdmitted(VersionGap(member: NodeID(2), needed: 3, found: nil))), at: now)
+                    core.upkept(.failure(.notAdmitted(VersionGap(member: NodeID(2), needed: 5, found: nil))), at: now)
                 case .log(.warning, _, _): seen.append("warning")
                 default: seen.append("\(effect)".hasPrefix("offer") ? "offer" : "\(effect)")
                 }

@@ -1,5 +1,4 @@
 import ConclaveRaft
-import ConclaveSimulation
 import ConclaveTestSupport
 import Foundation
 import Testing
@@ -59,24 +58,5 @@ import Testing
         #expect(try mail("deleted", in: log) == [])
         #expect(try mail("kept", in: log) == ["kept-1", "kept-2"])
         #expect(log.jobs.records.isEmpty && log.machine.durable.brokenInvariant == nil)
-    }
-
-    @Test("the format begins only when all members have it, and turns run meanwhile")
-    func absentMember() throws {
-        let simulation = Simulation(seed: 1)
-        let servers = try SimulatedActorCluster(simulation, servers: 3) { $0.id }
-        try simulation.advance(by: .seconds(3))
-        servers.kill(NodeID(3))
-        try simulation.advance(by: .seconds(10))
-        let cluster = try #require(servers.cluster(on: NodeID(1)))
-        let view = cluster.replica.view
-        let entries = try simulation.run {
-            try await cluster.host(Journal.self).ask("a") { .init(steps: [.append(1)], reply: $0) }
-        }
-        #expect(entries == [1])
-        #expect(view.content.shards.version == .automatic)
-        try servers.restart(NodeID(3))
-        try simulation.advance(by: .seconds(5))
-        #expect(view.content.shards.version == .latest)
     }
 }

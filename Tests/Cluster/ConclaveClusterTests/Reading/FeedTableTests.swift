@@ -213,16 +213,15 @@ private struct FeedLog {
         #expect(round.takePage(FeedLimits()).map { $0.state == nil } == [true, true])
     }
 
-    @Test("only the first reader raises the format, and a cluster follows 256 kinds")
+    @Test("the first reader raises an older format, and a cluster follows 256 kinds")
     func version() throws {
         var log = try FeedLog()
-        try log.apply(.upkeep(version: .automatic))
+        try log.apply(.upkeep(version: .v3))
         try log.save(1, to: ["a"])
         try log.commit(.delete, to: ["a"])
         #expect(log.snapshot[0] == 5 && log.commands.allSatisfy { $0[0] <= 3 })
         try log.follow()
         #expect(log.snapshot[0] == 6 && ClusterMachine.requiredVersion(of: log.commands[5][...]) == 4)
-        #expect(!log.table.map.version.needsUpgrade)
         for number in 1..<256 { try log.apply(.follow(ClusterName("\(number)"), id: 1)) }
         #expect(try log.apply(.follow(ClusterName("one more"), id: 1)) == .full)
         #expect(try log.apply(.follow(log.kind, id: 8)) == .done && log.feed.id == 7)

@@ -15,11 +15,6 @@ struct Upkeep {
     /// Whether the last command frees memory, while the state and the records of deletions exceed the limit.
     private var isUrgent = false
     private var warnings = WarningLimit()
-    /// Whether the last command raises the table to `StoredVersion.latest`.
-    private var isUpgrade = false
-    /// After a refusal, that upgrade waits until this time, or until another process joins.
-    private var refusedUpgrade: (until: Nanoseconds, epoch: UInt64) = (0, 0)
-    private var upgradeWarnings = WarningLimit()
 
     init(_ settings: OwnerSettings) { self.settings = settings }
 
@@ -34,14 +29,12 @@ struct Upkeep {
         let epoch = content.ownership.memberships.map(\.epoch).max() ?? 0
         let isDue = time >= min(content.reviewsJobsAt ?? .max, content.upkeepAt ?? .max)
         let isForClocks = epoch != latestEpoch || now >= comparesClockAt && !view.isClockSettled
-        let version = content.shards.version
-        isUpgrade = version != .latest && (now >= refusedUpgrade.until || epoch != refusedUpgrade.epoch)
-        guard isUpgrade || version.needsUpgrade || isDue || isForClocks || freesBytes > 0 else { return }
+        guard content.shards.version.needsUpgrade || isDue || isForClocks || freesBytes > 0 else { return }
         quietUntil = nil
         isUrgent = freesBytes > 0 && view.deletionBytes > 0 && view.usedBytes > view.stateLimitBytes ?? .max
         comparesClockAt = now + settings.times.recheck
         proposedEpoch = epoch
-        effects.append(.upkeep(.upkeep(freesBytes: freesBytes, version: isUpgrade ? .latest : .automatic)))
+        effects.append(.upkeep(.upkeep(freesBytes: freesBytes, version: .automatic)))
     }
 
     mutating func proposed(
@@ -51,30 +44,15 @@ struct Upkeep {
     ) {
         let times = settings.times
         if case .success = result { latestEpoch = proposedEpoch }
-        if isUpgrade, case .failure(.notAdmitted(let gap)) = result { return postponeUpgrade(gap, at: now, &effects) }
-        // Only a leader with an earlier build waits for a member's version.
+        // Only a leader with an earlier build waits for a member that is down.
         if case .failure(.notAdmitted(let gap)) = result,
             warnings.allows(at: now, every: times.reminder, grace: times.shortWait)
         {
-            effects.append(
-                .log(.warning, "this server runs no durable actors or jobs until the leader is upgraded: \(gap)")
-            )
+            let text = "this server runs no durable actors or jobs until the older servers are upgraded: \(gap)"
+            effects.append(.log(.warning, text))
         }
         quietUntil = now + times.tick / 2
         if isUrgent, case .success = result { quietUntil = now }
-    }
-
-    /// The refused command may have had other work, so one of the older version can follow at once.
-    private mutating func postponeUpgrade(_ gap: VersionGap, at now: Nanoseconds, _ effects: inout [OwnerEffect]) {
-        let times = settings.times
-        refusedUpgrade = (now + times.recheck, proposedEpoch)
-        quietUntil = now
-        comparesClockAt = now
-        guard upgradeWarnings.allows(at: now, every: times.reminder, grace: times.reminder) else { return }
-        let text =
-            "deleted actors still get the outcomes of their jobs, and a stuck inbox still stops its senders, until "
-            + "all members run this build. Upgrade, start or remove the member: \(gap)"
-        effects.append(.log(.warning, text))
     }
 
     /// Whether no command is needed for the clocks or for an upgrade.
