@@ -9,8 +9,11 @@ import Testing
 @Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct HungShutdownTests {
     private static func hang() { DispatchSemaphore(value: 0).wait() }
 
-    /// Checks that the shutdown warns once if it leaves actors behind. A thread that is still free may end them all.
-    private static func shutDown(keys: Int, runsOn: ActorThreads, watchdog: Duration?) async throws {
+    /// Shuts down once `hanging` of the keys hang. Returns their actor, and how often the shutdown has said that it
+    /// leaves actors behind.
+    private static func shutDown(keys: Int, hanging: Int, runsOn: ActorThreads, watchdog: Duration?) async throws
+        -> (actors: ActorHandle, warnings: Int)
+    {
         let system = ActorSystem("hung", workers: 2, watchdog: watchdog, failureOutput: .none)
         let warnings = Journal<String>()
         system.onLog { if $0.level == .warning { warnings.note($0.fields["event"] ?? "") } }
@@ -24,34 +27,39 @@ import Testing
         }
         for key in 0..<keys { _ = try await actors.ask(key, timeout: .seconds(45)) { .count($0) } }
         for key in 0..<keys { actors.send(.act(act), to: key) }
-        _ = await hung.first(min(keys, ThreadBudget.limit))
+        try #require(await hung.first(hanging).count == hanging)
         await system.shutdown(within: .milliseconds(10))
         // A later call does not wait for its own limit.
         await system.shutdown(within: .seconds(3600))
-        let expected = ActorHandle(actors).isKnownToHaveEnded ? 0 : 1
-        #expect(warnings.entries.count { $0 == "shutdownIncomplete" } == expected)
+        return (ActorHandle(actors), warnings.entries.count { $0 == "shutdownIncomplete" })
     }
 
     #if os(Linux) || os(macOS)
-        @Test("a shutdown returns beside more hung keys than a system abandons", .proves("stop-13"))
+        @Test("a shutdown ends more hung keys than a running system abandons", .proves("stop-13"))
         func beyondAbandonedLimit() async {
             await #expect(processExitsWith: .success) {
                 let keys = DispatchScheduler.abandonedLimit + 1
-                try await Self.shutDown(keys: keys, runsOn: .workers, watchdog: .milliseconds(100))
+                let end = try await Self.shutDown(keys: keys, hanging: keys, runsOn: .workers, watchdog: .seconds(0.1))
+                try await waitUntil { end.actors.isKnownToHaveEnded }
             }
         }
 
         @Test("a shutdown returns with a warning if hung handlers hold all workers", .proves("stop-13"))
         func beyondAllThreads() async {
             await #expect(processExitsWith: .success) {
-                try await Self.shutDown(keys: 400, runsOn: .workers, watchdog: nil)
+                // The two workers, and all that may replace them.
+                let threads = 2 + ThreadBudget.limit
+                let end = try await Self.shutDown(keys: 400, hanging: threads, runsOn: .workers, watchdog: nil)
+                #expect(end.warnings == 1 && !end.actors.isKnownToHaveEnded)
             }
         }
 
         @Test("a shutdown returns if killed actors wait for a thread of their own", .proves("stop-13"))
         func beyondOwnThreads() async {
             await #expect(processExitsWith: .success) {
-                try await Self.shutDown(keys: 400, runsOn: .ownThread, watchdog: .milliseconds(100))
+                let all = ThreadBudget.limit
+                let end = try await Self.shutDown(keys: 400, hanging: all, runsOn: .ownThread, watchdog: .seconds(0.1))
+                #expect(end.warnings == 1 && !end.actors.isKnownToHaveEnded)
             }
         }
 

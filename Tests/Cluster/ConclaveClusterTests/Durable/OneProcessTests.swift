@@ -187,25 +187,20 @@ import Testing
         let readme = try String(contentsOf: repositoryRoot.appending(path: "README.md"), encoding: .utf8)
         let program = try String(contentsOf: source, encoding: .utf8).trimmingPrefix("// Examples of README.md\n\n")
         #expect(readme.contains("```swift\n\(program)```"))
-        var first: [String] = []
-        var second: [String] = []
-        // The program has the default timeout of 5 s, which a stalled disk can exceed. The test then begins again.
-        for attempt in 1...3 {
-            first = try await runReadme(in: "\(root)/\(attempt)")
-            second = try await runReadme(in: "\(root)/\(attempt)")
-            if !(first + second).contains(where: { $0.contains("did not reply in time") }) { break }
-        }
+        // The program has the default timeout of 5 s, which a disk can exceed while other tests keep it busy.
+        let folder = try TemporaryDirectory.inMemory()
+        let first = try await runReadme(in: folder)
+        let second = try await runReadme(in: folder)
         #expect(first.count == 2 && first[0].contains("bank-data had no data") && first[1] == "true 90", "\(first)")
         #expect(second == ["true 80"], "\(second)")
     }
 
     /// The lines of standard error and standard output.
-    private func runReadme(in directory: String) async throws -> [String] {
-        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
+    private func runReadme(in directory: TemporaryDirectory) async throws -> [String] {
         let folder = URL(filePath: CommandLine.arguments[0]).resolvingSymlinksInPath().deletingLastPathComponent()
         let process = Process()
         process.executableURL = folder.appending(path: "ReadmeBank")
-        process.currentDirectoryURL = URL(filePath: directory)
+        process.currentDirectoryURL = directory.url
         let output = Pipe()
         process.standardOutput = output
         process.standardError = output
