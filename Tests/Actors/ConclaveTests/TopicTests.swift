@@ -228,6 +228,7 @@ import Testing
         actor.stop()
         world.settle()
         #expect(world.system.counts.overflows > 0)
-        await world.shutdown()
+        // The listener does not get the events of its own end.
+        await world.shutdown(losing: .mail)
     }
 }

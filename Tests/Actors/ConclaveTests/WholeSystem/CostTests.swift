@@ -22,7 +22,10 @@ struct CostTests {
         func steps(_ count: Int) async throws -> Double {
             let world = SteppedWorld(restartIntensity: RestartIntensity(count + 1, per: .seconds(5)))
             let steps = try Steps.count { try work(world, count) }
-            await world.shutdown()
+            // Some work leaves mail and asks open, and only its cost matters here.
+            world.system.kill()
+            world.scheduler.release()
+            await world.system.shutdown()
             return Double(steps)
         }
         // The first run also pays for what the runtime sets up once.

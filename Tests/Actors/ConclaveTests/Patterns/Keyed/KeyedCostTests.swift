@@ -96,7 +96,7 @@ struct KeyedCostTests {
 
         gate.open()
         await other.shutdown()
-        await world.shutdown()
+        await world.shutdown(takingUpTo: .seconds(5), losing: .work)
     }
 
     @Test("a key without a limit adds no step to the sends of an actor that it asks", .proves("key-10"))

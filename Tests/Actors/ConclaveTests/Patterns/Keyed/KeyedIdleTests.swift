@@ -138,7 +138,7 @@ import Testing
         // Background work runs outside of the steps, so only the shutdown can wait for it.
         if work == .backgroundWork { gate.open() } else { pass(seconds: 25) }
         #expect(work == .backgroundWork || journal.entries.contains("-0"))
-        await world.shutdown()
+        await world.shutdown(takingUpTo: .seconds(1))
         #expect(journal.entries.prefix(2) == ["done", "-0"])
     }
 

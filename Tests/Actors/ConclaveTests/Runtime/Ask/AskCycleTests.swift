@@ -108,7 +108,8 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         try world.system.spawn { AsyncPuppet() }.act { _ in results.note(await a.call(timeout: .seconds(5))) }
         world.settle()
         world.advance(by: .seconds(5))
-        await expect(["timeout"])
+        #expect(results.entries == ["timeout"])
+        await world.shutdown(takingUpTo: .seconds(5), losing: .work)
     }
 
     @Test("among random asks that time out together, each names a shortest cycle, if any", .proves("ask-9"))
@@ -142,7 +143,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
                 #expect(zip(words, words.dropFirst() + [asker]).allSatisfy { awaited[$0]?.contains($1) == true })
             }
         }
-        await world.shutdown()
+        await world.shutdown(takingUpTo: .seconds(5), losing: .mail, .work)
     }
 
     @Test("a handler's ask of an ended actor fails with noProcess, as a task's does")

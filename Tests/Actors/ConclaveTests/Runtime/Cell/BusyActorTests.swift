@@ -186,6 +186,7 @@ import Testing
         #expect(busy.state == .handling)
         #expect(busy.current?.age == .seconds(30))
         #expect(busy.mailboxDepth == 1)
+        actor.kill()
         await world.shutdown()
     }
 
@@ -239,6 +240,7 @@ import Testing
         for _ in 0..<100 { ActorHandle(actor).watch { _ in }() }
         world.settle()
         #expect(actor.cell.header.pointee.nodes.count { _ in true } == before)
+        actor.kill()
         await world.shutdown()
     }
 

@@ -260,7 +260,8 @@ import Testing
         let feeds = [first, second].map { Feed(source: $0, helper: helper, tasks: tasks) }
         let isBounded = first == .waitingSenders || second == .waitingSenders
         let options = SpawnOptions(mailbox: isBounded ? .bounded(4, overflow: .suspendSender) : .unbounded)
-        try world.system.spawn(options: options) { Puppet() }.act { context in
+        let actor = try world.system.spawn(options: options) { Puppet() }
+        actor.act { context in
             for feed in feeds { feed.next(context) }
         }
         for _ in 0..<200 where feeds.contains(where: { $0.items.value < 5 }) {
@@ -269,7 +270,9 @@ import Testing
             tasks.runTasks()
         }
         for feed in feeds { #expect(feed.items.value >= 5, "\(feed.source)") }
+        // The sources are endless.
+        actor.kill()
+        tasks.settle(world)
         await world.shutdown()
-        tasks.runTasks()
     }
 }

@@ -116,7 +116,7 @@ import Testing
         world.settle()
         world.advance(by: .seconds(1))
         await #expect(throws: SendError.self) { try await store.sendWhenRoom(3) }
-        await world.shutdown()
+        await world.shutdown(takingUpTo: .seconds(1))
     }
 
     @Test("a permanent actor keeps what sendWhenRoom sends after stopAfterMail", .proves("stop-9"))
@@ -187,7 +187,7 @@ import Testing
                 Puppet(stopping: { _, context in for _ in 0..<500 { context.myself.send(.note("late")) } })
             }
         }
-        await world.shutdown()
+        await world.shutdown(losing: .mail)
         #expect(lines.entries == ["1000 messages were dropped during the shutdown, the first for /b"])
     }
 
@@ -235,7 +235,7 @@ import Testing
     @Test("a shutdown logs ten events and the number of all", .proves("stop-11"))
     func quiet() async throws {
         for _ in 0..<300 { try world.system.spawn { Unsaved() } }
-        await world.shutdown()
+        await world.shutdown(losing: .hook)
         #expect(lines.count == 12)
         #expect(lines.entries[10].contains("300 actors"))
         #expect(lines.entries.last == "only the first 10 of 300 events of the shutdown are shown")

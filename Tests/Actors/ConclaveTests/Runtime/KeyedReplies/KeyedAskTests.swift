@@ -63,6 +63,8 @@ import Testing
         world.settle()
         for _ in 0..<seconds { world.advance(by: .seconds(1)) }
         #expect(journal.entries == expected, sourceLocation: sourceLocation)
+        // Lets the open asks time out.
+        world.advance(by: .seconds(55))
         await world.shutdown()
     }
 

@@ -240,7 +240,7 @@ import Testing
             world.advance(by: .milliseconds(10))
         }
         #expect(journal.entries.contains("new"))
-        await world.shutdown()
+        await world.shutdown(takingUpTo: .seconds(5), losing: .work)
     }
 
     @Test("while one key has a long ask, other keys stop as usual and the limit holds", .proves("key-4"))
@@ -250,7 +250,7 @@ import Testing
         for key in 1...3 { keyed.send(.act { _ in }, to: key) }
         pass(seconds: 20)
         #expect(journal.entries == ["-1", "-2", "-3"])
-        await world.shutdown()
+        await world.shutdown(takingUpTo: .seconds(5), losing: .work)
     }
 
     @Test("an ask that begins after a key's last handler does not keep that key running")
@@ -261,7 +261,7 @@ import Testing
         let reply = try looseReply()
         pass(seconds: 20)
         #expect(journal.entries == ["-0"] && reply.isAwaited)
-        await world.shutdown()
+        await world.shutdown(takingUpTo: .seconds(5), losing: .work)
     }
 
     @Test("an answered ask keeps no key running, although its Reply still exists", .proves("key-3"))

@@ -137,7 +137,7 @@ import Testing
         let logger = try endedActor()
         world.system.onLog(from: .warning) { logger.send(.note($0.text)) }
         logger.send(.note("first"))
-        await world.shutdown()
+        await world.shutdown(losing: .mail)
         #expect((1...5).contains(warnings.count))
     }
 

@@ -49,7 +49,7 @@ import Testing
             let isUnsafe = showsObjectState(value)
             #expect(!isUnsafe, "\(type(of: value))")
         }
-        await world.shutdown()
+        await world.shutdown(takingUpTo: .seconds(5))
     }
 
     private struct Tracer: ActorInstrument {
