@@ -46,6 +46,11 @@ class SuiteTests(unittest.TestCase):
         source = "extension A {\n    @Suite(.admitted(.alone)) struct B {}\n}\n"
         self.assertIn("B is an inner suite", self.findings(source, sibling=ADMITTED))
 
+    def test_an_allowance_must_name_its_error(self) -> None:
+        for call in ("allowFailures()", 'allowFailures { path, _ in path == "/a" }'):
+            self.assertIn("A.swift:5: each error is allowed", self.findings(ADMITTED + call))
+        self.assertEqual(self.findings(ADMITTED + "allowFailures { _, error in error is Bug }"), "")
+
     def test_a_condition_without_a_reason_is_found(self) -> None:
         source = ADMITTED.replace("@Test", '@Test("a", .enabled(if: works("b")%s))')
         self.assertIn("A.swift:3: the condition has no reason", self.findings(source % ""))

@@ -41,7 +41,7 @@ struct ActorTreeTests {
     private let viewer: Viewer
 
     init() throws {
-        simulation.allowFailures()
+        simulation.allowFailures { _, error in error is Worker.Failure }
         system = try simulation.machine("shop") { _ in }.system
         workers = try system.spawnSupervisor("workers") { context in
             try (0..<30).map { try context.spawn("w\($0)", options: .permanent) { Worker() } }

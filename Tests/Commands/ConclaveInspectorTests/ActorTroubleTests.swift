@@ -28,7 +28,7 @@ struct ActorTroubleTests {
     private let viewer: Viewer
 
     init() throws {
-        simulation.allowFailures()
+        simulation.allowFailures { _, error in error is Broken }
         system = try simulation.machine("shop") { _ in }.system
         clerks = try system.spawnSupervisor("clerks", intensity: RestartIntensity(1000, per: .seconds(1))) { context in
             try (0..<200).map { try context.spawn("clerk-\($0)", options: .permanent) { Clerk() } }

@@ -95,7 +95,7 @@ struct DurableInspectionTests {
 
     /// Server 3 has an older type, and hosts nothing.
     init() throws {
-        simulation.allowFailures()
+        simulation.allowFailures { path, error in path.hasPrefix("wallet/") && "\(error)".contains("Empty") }
         servers = try SimulatedActorCluster(simulation, servers: 3) { [post] cluster in
             if cluster.id == NodeID(3) {
                 _ = try cluster.reference(to: OldWallet.self)

@@ -51,7 +51,6 @@ struct EndlessDurationTests {
     @Test("a run ends although a handler is endless, whether or not its actor is stopped", arguments: 0..<3)
     func endlessHandler(way: Int) throws {
         try Simulation.explore(seeds: 3) { simulation in
-            simulation.allowFailures()
             let system = try simulation.machine("one") { _ in }.system
             let actor = try system.spawn { Endless() }
             actor.send(0)

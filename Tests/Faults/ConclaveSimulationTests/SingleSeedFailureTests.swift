@@ -140,7 +140,7 @@ private struct Meter: DurableBehavior {
 
     @Test("allowFailures allows a message that is set aside")
     func allowedSetAside() throws {
-        simulation.allowFailures { path, _ in path == "meter/home" }
+        simulation.allowFailures { path, error in path == "meter/home" && "\(error)".contains("Bug") }
         try Self.startMeter(simulation)
         try make(.skip, lasting: .seconds(120))
     }

@@ -90,8 +90,7 @@ extension CountingCluster {
 
     @Test("servers whose files were deleted are not healthy, and acknowledge no write")
     func deleted() throws {
-        // The test makes a node fail.
-        cluster.simulation.allowFailures { path, _ in path == "/node" }
+        cluster.simulation.allowFailures { path, error in path == "/node" && "\(error)".contains("was deleted") }
         for id in cluster.nodes {
             let disk = cluster.disk(id)
             for name in try disk.list() { try disk.remove(name) }

@@ -136,8 +136,7 @@ private func gap(_ member: UInt64, needed: UInt32 = 1, found: UInt32?) -> Counti
 
     @Test("an older build stops at a newer log or snapshot, and keeps the data", arguments: [false, true])
     func newerData(hasSnapshot: Bool) throws {
-        // The test makes a node fail.
-        cluster.simulation.allowFailures { path, _ in path == "/node" }
+        cluster.simulation.allowFailures { path, error in path == "/node" && "\(error)".contains("needs version 1") }
         try cluster.start(.n1, .n2, .n3, as: NewShop<Stated>())
         try cluster.lead(.n3)
         #expect(try cluster.submit(add, to: .n3) == .success(5))
@@ -170,8 +169,8 @@ private func gap(_ member: UInt64, needed: UInt32 = 1, found: UInt32?) -> Counti
 
     @Test("without versions, an older minority applies nothing until its upgrade", arguments: [false, true])
     func olderMinority(getsSnapshot: Bool) throws {
-        // The test makes a node fail.
-        cluster.simulation.allowFailures { path, _ in path == "/node" }
+        let cause = getsSnapshot ? "lastBonus" : "cannot read in full"
+        cluster.simulation.allowFailures { path, error in path == "/node" && "\(error)".contains(cause) }
         try cluster.start(.n1, .n2, as: NewShop<Unstated>())
         try cluster.start(.n3, as: OldShop())
         try cluster.lead(.n1)
@@ -182,7 +181,7 @@ private func gap(_ member: UInt64, needed: UInt32 = 1, found: UInt32?) -> Counti
             try cluster.start(.n3, as: OldShop())
         }
         try cluster.pass(.seconds(2))
-        #expect(logHas(getsSnapshot ? "lastBonus" : "cannot read in full"))
+        #expect(logHas(cause))
         #expect(try cluster.awaitRead(on: .n3) == .failure(.noLeader))
         #expect(cluster.status(.n1).role == .leader)
         try cluster.start(.n3, as: NewShop<Unstated>())

@@ -4,7 +4,7 @@ import ConclaveActorSimulation
 /// Returns the log of each step: the start, then each event. Odd seeds have only asynchronous workers.
 func simulate(_ nodes: [Node], _ events: [[String]], seed: UInt64) -> String {
     let simulation = Simulation(seed: seed)
-    simulation.allowFailures()
+    simulation.allowFailures { _, error in error is Broken || error is SupervisionError || error is StartTimeout }
     let run = Run(nodes, awaits: seed % 2 == 1, simulation)
     defer { run.release() }
     do {

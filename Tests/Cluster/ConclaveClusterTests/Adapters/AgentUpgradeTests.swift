@@ -84,7 +84,7 @@ import Testing
     @Test("a stored cast that no build reads is shown to operators, and still waits", .proves("function-3"))
     func storedCastIsListed() throws {
         let simulation = Simulation(seed: 1)
-        simulation.allowFailures()
+        simulation.allowFailures { path, error in path == "diary/a" && "\(error)".contains("other types") }
         let diaries = try DiaryCluster(simulation, servers: 1)
         try deploy(.newCaller, to: owner, diaries, simulation)
         let clerks = try #require(try diaries.clerks(on: owner))

@@ -46,7 +46,7 @@ distributed actor Kiosk {
     @Test("a declared error keeps its type in replies and exit reasons", .proves("remote-3"))
     func repliesAndExits() throws {
         let pair = try ServerPair(options: declareShopError)
-        pair.simulation.allowFailures { path, _ in path == "/Stall" }
+        pair.simulation.allowFailures { path, error in path == "/Stall" && error is ShopError }
         try pair.simulation.run {
             for cluster in [pair.home, pair.away] {
                 try await pair.home.register(try pair.home.system.spawn { Stall() }, as: "stall")

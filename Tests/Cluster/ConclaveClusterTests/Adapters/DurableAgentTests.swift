@@ -294,7 +294,7 @@ private struct Twins: DurableAgentState {
     @Test("a stored cast that throws holds up later ones until it is set aside")
     func storedCastThrows() throws {
         let pair = try ServerPair()
-        pair.simulation.allowFailures()
+        pair.simulation.allowFailures { path, error in path == "purse/ann" && "\(error)".contains("Overdrawn") }
         let purse = try pair.home.agent(Purse.self, key: "ann")
         try pair.home.host(Shopper.self).send(.shop, to: "ann")
         try pair.simulation.advance(by: .seconds(5))

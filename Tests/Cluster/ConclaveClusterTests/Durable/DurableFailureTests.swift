@@ -303,7 +303,7 @@ import Testing
     func poison() throws {
         final class Crash: Sendable { let server = Mutex<NodeID?>(nil) }
         let world = try DurableWorld()
-        world.simulation.allowFailures()
+        world.simulation.allowFailures { _, error in "\(error)".contains("its server failed three times") }
         let crash = Crash()
         let key = try world.key(on: Self.first)
         let bystander = try world.key(on: Self.first, prefix: "other")

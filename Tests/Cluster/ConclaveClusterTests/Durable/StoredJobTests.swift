@@ -133,7 +133,7 @@ private struct Tally<Value: Codable & Sendable>: DurableBehavior {
     @Test("an unreadable outcome is kept, and the reason names the job's kind")
     func changedValue() throws {
         let simulation = Simulation(seed: 1)
-        simulation.allowFailures()
+        simulation.allowFailures { path, error in path == "tally/t" && "\(error)".contains("other types") }
         let servers = try SimulatedActorCluster(simulation, servers: 1, options: { $0.lease = .seconds(60) }) {
             cluster in
             try cluster.run(Tally<String>.count) { number, _ in "\(number)" }

@@ -109,7 +109,7 @@ private struct Porter: DurableBehavior {
     )
     func unreadableSend(discards: Bool) throws {
         let simulation = Simulation(seed: 1)
-        simulation.allowFailures()
+        simulation.allowFailures { path, error in path == "door/front" && "\(error)".contains("other types") }
         let isUpgraded = SharedValue(false)
         let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
             cluster.system.onLog { _ in }

@@ -27,7 +27,7 @@ import Testing
     )
     func replaced(strategy: SupervisionStrategy, awaitsRestart: Bool) throws {
         let world = try CounterCluster()
-        world.simulation.allowFailures()
+        world.simulation.allowFailures { path, error in path == "/desks/b" && error is LedgerCounter.Failure }
         let home = try world.cluster(NodeID(1))
         _ = try home.system.spawnSupervisor("desks", strategy: strategy) { [starts] context in
             for name in ["a", "b", "c"] {
@@ -67,7 +67,6 @@ import Testing
     )
     func wholeGroup(strategy: SupervisionStrategy, seed: Int) throws {
         let simulation = Simulation(seed: UInt64(seed))
-        simulation.allowFailures()
         let servers = try SimulatedActorCluster(simulation, servers: 3) { _ in }
         try simulation.advance(by: .seconds(5))
         let home = try #require(servers.cluster(on: NodeID(1)))

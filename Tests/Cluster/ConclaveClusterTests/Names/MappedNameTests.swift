@@ -51,7 +51,7 @@ import Testing
         let ledger = CounterLedger()
         let home = try world.cluster(NodeID(1))
         let other = try world.cluster(NodeID(2))
-        world.simulation.allowFailures()
+        world.simulation.allowFailures { _, error in error is LedgerCounter.Failure }
         let meter = try home.system.spawn(options: .permanent) { Meter(cluster: home, ledger: ledger) }
         try world.wait(.seconds(1)) { ledger.now.starts.count == 1 }
         let early = try find("readings", from: other, world)

@@ -260,8 +260,8 @@ import Testing
         var seeded = TestRandom.seeded()
         let seed = seeded.next()
         try RemoteWorld.run(seed: seed) { world in
-            // A damaged frame can fail a linked actor with any error.
-            world.simulation.allowFailures()
+            // A damaged frame can fail a linked actor with the error of another server.
+            world.simulation.allowFailures { path, error in path.hasPrefix("/Remote") && error is RemoteError }
             let random = Mutex(TestRandom(seed: seed))
             world.tamper { frame, _, _ in [random.withLock { $0.below(4) == 0 ? $0.damage(frame) : frame }] }
             for round in 0..<150 {

@@ -44,7 +44,7 @@ import Testing
             let warnings = Warnings()
             let world = try warnings.world(servers, seed: seed)
             // A shutdown without any time may end Raft before the cluster.
-            world.simulation.allowFailures { path, _ in path == "/cluster" }
+            world.simulation.allowFailures { path, error in path == "/cluster" && error is ClusterError }
             let ledgers = try #require(world[1].ledgers)
             let system = try world.cluster(1).system
             try world.simulation.run {

@@ -116,7 +116,7 @@ import Testing
     func endlessRestarts() throws {
         let backoff = RestartBackoff(.milliseconds(300), upTo: .milliseconds(300))
         let options = SpawnOptions(restart: .permanent, backoff: backoff, restartsWithoutLimit: true)
-        let world = try World(1, allowsFailures: true) { cluster, tally in
+        let world = try World(1, allowing: Failure.self) { cluster, tally in
             let worker = try cluster.singleton("w", options: options) { _ in
                 guard tally["saved"] == 0 else { throw Failure() }
                 return Worker(tally: tally, each: { _ in throw Failure() })
@@ -178,7 +178,7 @@ import Testing
             }
             return World.Program(workers: [worker])
         }
-        world.simulation.allowFailures()
+        world.simulation.allowFailures { _, error in error is Failure }
         world[1].send(20)
         try world.end(.shutdown)
         #expect(world.tally["handled"] == 19)
@@ -191,7 +191,7 @@ import Testing
         [false, true]
     )
     func stuckTogether(end: StopWorld.End, canStart: Bool) throws {
-        let world = try World(1, allowsFailures: true) { cluster, tally in
+        let world = try World(1, allowing: Failure.self) { cluster, tally in
             World.Program(
                 workers: try (0..<4).map {
                     try cluster.singleton("w\($0)", options: World.options(capacity: 2)) { _ in
@@ -212,7 +212,7 @@ import Testing
         arguments: [2, 3, 5]
     )
     func cannotStart(servers: Int) throws {
-        let world = try World(servers, allowsFailures: true) { cluster, _ in
+        let world = try World(servers, allowing: Failure.self) { cluster, _ in
             World.Program(workers: [try cluster.singleton("w") { _ -> Worker in throw Failure() }])
         }
         world[1].send(1)

@@ -79,11 +79,11 @@ struct StopWorld: Sendable {
     init(
         _ count: Int,
         seed: UInt64 = 1,
-        allowsFailures: Bool = false,
+        allowing failure: any Error.Type = Never.self,
         _ setUp: @escaping @Sendable (ActorCluster, Tally) async throws -> Program
     ) throws {
         simulation = Simulation(seed: seed)
-        if allowsFailures { simulation.allowFailures() }
+        simulation.allowFailures { _, error in type(of: error) == failure }
         servers = try SimulatedActorCluster(simulation, servers: count) { [simulation, tally] cluster in
             cluster.system.onLog(from: .warning) { line in
                 if line.fields["event"] == "messagesDropped" {
