@@ -28,16 +28,3 @@ only_files() (
     echo "    target.dependencies = package.targets.map(\\.name).filter(imports.contains).map { .byName(name: \$0) }"
     echo "}"
 )
-
-# Prints Swift that keeps only the tests that need a debug build, and their support. Those count steps, or have a
-# condition for such a build.
-only_debug_tests() {
-    local folder files
-    for folder in Tests/*/*Tests; do
-        if files=$(cd "$folder" && grep -rlE --include='*.swift' '\bSteps\.|#if DEBUG' . | cut -c3- | sed 's/+/[+]/g'); then
-            only_files "$folder" "^Support|^($(paste -s -d '|' - <<<"$files"))$"
-        else
-            echo "package.targets.removeAll { \$0.path == \"$folder\" }"
-        fi
-    done
-}

@@ -9,21 +9,24 @@
 background_pids=()
 background_logs=()
 are_steps_done=false
-# The steps that the last run has passed or left out, and those that this run leaves out. One is in each line.
-passed_steps=""
+# The steps and the builds that the current lane leaves out. One is in each line.
 omitted_steps=""
 omitted_builds=""
+# What the run is about, for its last line.
+scope=""
 # Whether the run continues after a failed step. A failed build always ends it.
 keeps_going=false
 # See `keep_results`.
 results_file=""
 
 # Empties the folder for the steps' logs. From here on, the shell prints the last line when it exits.
+# The output of a failed step also goes to a folder beside it, which no run empties.
 begin_steps() {
     step_logs=$1
-    [[ ! -e $step_logs/passed ]] || passed_steps=$(<"$step_logs/passed")
+    failure_logs=$(dirname "$1")/failures/$(date +%F-%H%M%S)
     rm -rf "$step_logs"
     mkdir -p "$step_logs"
+    touch "$step_logs/passed"
     trap 'sum_up $?' EXIT
     trap 'exit 130' INT TERM
 }
@@ -34,52 +37,39 @@ end_steps() {
     are_steps_done=true
 }
 
-# usage: list_steps FUNCTION
-# Prints the names of a function's steps in their order, and runs none.
+# usage: list_steps_and_builds FUNCTION
+# Prints the names of a function's steps in their order, and runs none. Each build has the prefix "build: ".
 # shellcheck disable=SC2317  # FUNCTION calls the replacements.
-list_steps() (
-    run_step() { echo "$2"; }
+list_steps_and_builds() (
+    step() { echo "$1"; }
+    build_step() { echo "build: $1"; }
     in_background() { "$@"; }
     await_background() { :; }
     two_at_a_time() { "$1" && "$2"; }
     "$1"
 )
 
-# usage: omit_steps_before NAME FUNCTION
-# Leaves out only steps that have passed, because a failure also stops earlier steps that run in the background.
-# Fails if the function has no such step. The last line says that steps are left out.
-omit_steps_before() {
-    local names
-    names=$(list_steps "$2")
-    if ! grep -qxF -- "$1" <<<"$names"; then
-        printf "There is no step '%s'. Use one of these:\n%s\n" "$1" "$names" >&2
-        echo "$passed_steps" >"$step_logs/passed"
-        return 2
-    fi
-    names=$(NAME=$1 awk '$0 == ENVIRON["NAME"] { exit } { print }' <<<"$names")
-    omitted_steps=$(grep -xF -- "$passed_steps" <<<"$names") || return 0
-    echo "$omitted_steps" >"$step_logs/passed"
-    echo "skipped: checks before '$1': they have passed in an earlier run" >"$step_logs/from.step"
-}
+list_steps() { list_steps_and_builds "$1" | sed '/^build: /d'; }
 
-# usage: omit_steps_except NAMES FUNCTION
-# NAMES has one step in each line. The builds before the last of them still run.
-omit_steps_except() {
-    local names last
-    names=$(list_steps "$2")
-    last=$(grep -nxF -- "$1" <<<"$names" | tail -n 1)
-    omitted_builds=$(sed "1,${last%%:*}d" <<<"$names")
-    omitted_steps=$(grep -vxF -- "$1" <<<"$names") || return 0
-    # A later run can still continue the one before this.
-    grep -vxF -- "$1" <<<"$passed_steps" >"$step_logs/passed" || true
-    echo "skipped: all other checks: --only leaves them out" >"$step_logs/only.step"
+# usage: run_lane FUNCTION STEPS
+# Runs the function's steps that are among STEPS, which has one in each line, and the builds before the last of them.
+run_lane() {
+    local all last start=$SECONDS
+    all=$(list_steps_and_builds "$1")
+    last=$(grep -nxF -- "$2" <<<"$all" | tail -n 1) || return 0
+    omitted_builds=$(sed -n "1,${last%%:*}d; s/^build: //p" <<<"$all")
+    omitted_steps=$(list_steps "$1" | grep -vxF -- "$2") || true
+    "$1"
+    await_background
+    [[ -n $omitted_steps ]] || printf '%7d %9s  %s\n' $((SECONDS - start)) - "lane $1" >>"$step_logs/seconds"
 }
 
 # usage: step NAME COMMAND...
 step() { grep -qxF -- "$1" <<<"$omitted_steps" || run_step "$keeps_going" "$@"; }
 
-# A step that runs if any later step does, because those must not use an outdated build.
-build_step() { grep -qxF -- "$1" <<<"$omitted_builds" || run_step false "$@"; }
+# A step that runs if any later step of its lane does, because those must not use an outdated build. It runs only once,
+# even if several lanes have it.
+build_step() { grep -qxF -- "$1" - "$step_logs/passed" <<<"$omitted_builds" || run_step false "$@"; }
 
 # usage: run_step CONTINUES_AFTER_FAILURE NAME COMMAND...
 run_step() {
@@ -91,6 +81,8 @@ run_step() {
     if ! { time "$@" 2>&1 | tee -a "$step_logs/$name.step"; } 2>"$step_logs/$name.time"; then
         record_time "$name" " (failed)"
         echo "$name" >>"$step_logs/failed"
+        mkdir -p "$failure_logs"
+        cp "$step_logs/$name.step" "$failure_logs/$name"
         $continues || touch "$step_logs/stopped"
         record_result "$name" failed
         $continues || exit 1
@@ -107,6 +99,14 @@ run_step() {
 record_time() {
     NAME=$1${2:-} awk '{ printf "%7d %9.0f  %s\n", $1, $2 + $3, ENVIRON["NAME"] }' "$step_logs/$1.time" \
         >>"$step_logs/seconds"
+}
+
+# usage: save_times FILE
+# Replaces the lines of FILE for which this run has a time, and sorts them by name.
+save_times() {
+    touch "$1"
+    awk '{ name = substr($0, 20) } !(name in seen) { seen[name]; print }' "$step_logs/seconds" "$1" |
+        LC_ALL=C sort -b -k 3 -o "$1"
 }
 
 # usage: keep_results FILE
@@ -148,10 +148,10 @@ record_result() {
     printf '%s\t%s\t%s\n' "$commit" "$2" "$1" >>"$results_file"
 }
 
-# usage: results_at_head FILE FUNCTION
+# usage: results_at_head FILE <STEPS
 # Prints the last result at HEAD, a tab and the name of each step.
 results_at_head() {
-    list_steps "$2" | FILE=$1 COMMIT=$(git rev-parse HEAD) awk -F '\t' '
+    FILE=$1 COMMIT=$(git rev-parse HEAD) awk -F '\t' '
         BEGIN {
             while ((getline <ENVIRON["FILE"]) > 0) {
                 if ($1 != ENVIRON["COMMIT"]) continue
@@ -162,10 +162,10 @@ results_at_head() {
         { print ($0 in results ? results[$0] : "not run") "\t" $0 }'
 }
 
-# usage: pending_steps FILE FUNCTION
+# usage: pending_steps FILE <STEPS
 pending_steps() { results_at_head "$@" | awk -F '\t' '$1 !~ /^passed/ { print $2 }'; }
 
-# usage: show_status FILE FUNCTION
+# usage: show_status FILE <STEPS
 # Prints each step that has no plain pass at HEAD. Fails if one is pending.
 show_status() {
     [[ $(clean_commit) != uncommitted ]] || echo "The files differ from HEAD. Runs count only after a commit."
@@ -189,18 +189,13 @@ in_background() {
     background_logs+=("$step_logs/$1.background")
 }
 
-# usage: await_background [FUNCTION]
-# Waits for the functions in the background in the order of their start, up to FUNCTION. Fails if one has failed.
-# shellcheck disable=SC2120  # Scripts/check passes FUNCTION.
+# Waits for the functions in the background in the order of their start. Fails if one has failed.
 await_background() {
-    local log
     while ((${#background_pids[@]} > 0)); do
         wait "${background_pids[0]}" || exit 1
-        log=${background_logs[0]}
-        show_background "$log"
+        show_background "${background_logs[0]}"
         background_pids=("${background_pids[@]:1}")
         background_logs=("${background_logs[@]:1}")
-        [[ $log != "$step_logs/${1:-}.background" ]] || break
     done
 }
 
@@ -251,18 +246,19 @@ sum_up() {
     done
     if [[ -e $step_logs/seconds ]]; then
         echo "seconds processor  step"
-        sort -k 2 -n -r "$step_logs/seconds"
+        sort -k 2,2 -n -r "$step_logs/seconds"
     fi
     skipped=$(reported 'skipped|missing')
     if ! $are_steps_done || ((status != 0)) || [[ -n $failed ]]; then
+        [[ -z $failed ]] || echo "The output of each failed step stays in $failure_logs."
         echo "== failed after $SECONDS s${failed:+: $failed}${skipped:+. Skipped: $skipped}"
         exit $((status == 0 ? 1 : status))
     elif [[ -n ${CI:-} && -n $(reported missing) ]]; then
         echo "== failed, because CI is set and this machine could have run more. Skipped: $skipped"
         exit 1
     elif [[ -n $skipped ]]; then
-        echo "== the checks that ran passed in $SECONDS s. Skipped: $skipped"
+        echo "== the checks that ran passed in $SECONDS s${scope:+: $scope}. Skipped: $skipped"
     else
-        echo "== all checks passed in $SECONDS s"
+        echo "== all checks passed in $SECONDS s${scope:+: $scope}"
     fi
 }

@@ -65,11 +65,6 @@ class StepsTests(unittest.TestCase):
                  "in_background job\nread -r <begun\nstep broken false")
         self.expect(steps, False, 1, "broken")
 
-    def test_waiting_for_one_function_leaves_the_later_ones_running(self):
-        steps = ("mkfifo pipe\nfirst() { step one touch built; }\nsecond() { step two cat pipe; }\n"
-                 "in_background first\nin_background second\nawait_background first\ntest -e built\necho >pipe")
-        self.expect(steps, False, 0, "all checks passed")
-
     def test_two_lists_run_at_once_if_the_second_can_have_its_own_network(self):
         steps = ('in_own_network() { NETWORK=own "$@"; }\nmkfifo pipe\nfirst() { step one cat pipe; }\n'
                  """second() { step two "$@" sh -c 'echo $NETWORK >pipe'; }\ntwo_at_a_time first second""")
@@ -95,19 +90,17 @@ class StepsTests(unittest.TestCase):
                 lines = self.expect(steps, False, 1, "broken")
                 self.assertRegex("\n".join(lines), r"seconds processor  step\n +\d+ +\d+  broken \(failed\)\n")
 
-    def test_a_run_from_a_step_builds_and_leaves_out_only_what_has_passed(self):
-        steps = ('early() { step rules echo ruled; }\nfirst() { step one false; }\n'
-                 'second() { step two "$@" echo ran; }\nin_own_network() { "$@"; }\n'
-                 "all() { in_background early; build_step build echo built; two_at_a_time first second; }\n"
-                 "step one true\nstep two true\nbuild_step build true\nbegin_steps logs\n")
-        lines = self.expect(f"{steps}omit_steps_before two all\nall", True, 0, "checks before 'two'")
-        self.assertLessEqual({"ruled", "built", "ran"}, set(lines))
-        self.assertIn("rules", self.expect(f"{steps}omit_steps_before three all\nall", False, 2, "failed"))
-
     def test_the_steps_of_the_check_have_different_names(self):
-        names = subprocess.check_output([LIB.parent / "check", "--full", "--list"], encoding="utf-8").splitlines()
+        script = ("source steps.sh; source whole-modules.sh; source lanes.sh\n"
+                  'for lane in "${all_lanes[@]}"; do list_steps "$lane"; done')
+        names = subprocess.check_output(["bash", "-c", script], cwd=LIB, encoding="utf-8").splitlines()
         self.assertIn("oldest Swift", names)
         self.assertCountEqual(names, set(names))
+
+    def test_a_warning_of_the_compiler_fails_the_gate(self):
+        for line, code in (("/a/B.swift:1:2: warning: unused", 1), ("n1 warning: a test's log", 0)):
+            steps = f"source '{LIB}/lanes.sh'\nstep tests echo \"{line}\"\nstep warnings without_warnings"
+            self.assertEqual(run(f"whole_modules=()\n{steps}")[0], code)
 
     def test_an_early_exit_is_a_failure(self):
         self.expect("exit 0", False, 1, "failed")

@@ -94,6 +94,7 @@ class TestScriptTests(unittest.TestCase):
                 self.assertEqual(code, 1)
                 self.assertIn(reason, "\n".join(lines))
                 self.assertIn(f"FAILED: {counts}", lines[-1])
+                self.assertTrue(list(self.root.glob("bin/test-logs-failed-*/01.log")))
 
     def test_a_build_without_tests_fails(self):
         self.assertEqual(self.run_script([])[0], 1)
@@ -104,7 +105,7 @@ class TestScriptTests(unittest.TestCase):
             (["Tests/Raft/LogTests/", "-c", "debug"], "built Raft/LogTests ['build', '-c', 'debug', '--build-tests']"),
             (["--optimized", "Raft"], "built Raft ['build', '-c', 'release'"),
             (["--optimized"], "'-assert-config', '-Xswiftc', 'Debug', '--scratch-path', '.build-optimized'"),
-            (["--scratch-path", "Raft"], "built None ['build', '--scratch-path', 'Raft', '--build-tests']"),
+            (["--scratch-path", "Raft"], "built Raft Store ['build', '--scratch-path', 'Raft', '--build-tests']"),
         ]:
             with self.subTest(words):
                 code, lines = self.run_script(["M.A/a()"], *words)

@@ -10,7 +10,7 @@ package enum TestSettings {
     /// `CONCLAVE_SEEDS`: how many seeds a test runs that runs several.
     package static let seedCount = number("CONCLAVE_SEEDS")
 
-    /// `CONCLAVE_TEST_SIZE=full`: tests run as many seeds and as long histories as continuous integration does.
+    /// `CONCLAVE_TEST_SIZE=full`: tests run many seeds and long histories.
     package static let isFull = text("CONCLAVE_TEST_SIZE") == "full"
 
     /// `CONCLAVE_STRESS_SECONDS`: how long each stress test runs.
