@@ -41,7 +41,7 @@ import Testing
         _ = try world.simulation.run { try await home.register(named.mapping(Int.self) { $0 }, as: "b") }
         if awaitsRestart { named.send(1) }
         world.servers.partition([home.id])
-        try world.simulation.advance(by: .seconds(200))
+        try world.simulation.advance(by: .seconds(awaitsRestart ? 200 : 20))
 
         let latest = Dictionary(starts.value.map { ($0.name, $0.actor) }) { $1 }
         #expect(hasEnded(named) && !latest.values.contains(where: hasEnded))
@@ -63,7 +63,7 @@ import Testing
         "a group runs again after all its members have lost their names",
         .proves("unique-6"),
         arguments: [SupervisionStrategy.restForOne, .oneForAll],
-        1...6
+        1...testSize(quick: 2, full: 6)
     )
     func wholeGroup(strategy: SupervisionStrategy, seed: Int) throws {
         let simulation = Simulation(seed: UInt64(seed))

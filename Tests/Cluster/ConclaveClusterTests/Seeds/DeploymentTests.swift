@@ -8,7 +8,7 @@ import Testing
     @Test(
         "seeded deployments lose nothing that they do not report",
         .proves("unique-19"),
-        arguments: testSize(quick: [1, 3], full: [1, 3, 5])
+        arguments: testSize(quick: [1], full: [1, 3, 5])
     )
     func deployments(servers: Int) throws {
         var options = RaftRunOptions()

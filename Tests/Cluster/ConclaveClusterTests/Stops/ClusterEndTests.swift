@@ -139,7 +139,7 @@ import Testing
     @Test(
         "servers stay for a peer whose stop begins a moment after theirs",
         .proves("unique-21"),
-        arguments: [3, 5],
+        arguments: testSize(quick: [3], full: [3, 5]),
         [50, 1900]
     )
     func lateStop(servers: Int, milliseconds: Int) throws {

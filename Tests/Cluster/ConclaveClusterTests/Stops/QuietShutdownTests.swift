@@ -25,7 +25,7 @@ import Testing
 
     @Test("a shutdown after the last answer warns of no lost message", .proves("stop-10"), arguments: [1, 3])
     func afterLastAnswer(servers: Int) throws {
-        for seed in 1...UInt64(testSize(quick: 25, full: 100)) {
+        for seed in 1...UInt64(testSize(quick: 10, full: 100)) {
             let warnings = Warnings()
             let world = try warnings.world(servers, seed: seed)
             let ledgers = try #require(world[1].ledgers)
@@ -40,7 +40,7 @@ import Testing
 
     @Test("a shutdown that is cut short does not count stored work as dropped", .proves("stop-10"), arguments: [1, 3])
     func storedWork(servers: Int) throws {
-        for seed in 1...UInt64(testSize(quick: 25, full: 100)) {
+        for seed in 1...UInt64(testSize(quick: 10, full: 100)) {
             let warnings = Warnings()
             let world = try warnings.world(servers, seed: seed)
             // A shutdown without any time may end Raft before the cluster.
