@@ -11,20 +11,23 @@ concerns() {
     local pattern
     case $1 in
         optimized)
-            pattern='Sources/.*\.(swift|c|h)$|Tests/(Support|Raft|[^/]+/[^/]+Tests)/'
+            pattern='(Sources|Demos)/.*\.(swift|c|h)$|Tests/(Support|Raft|[^/]+/[^/]+Tests)/'
             pattern+='|Scripts/(test|planted|simulate|lib/suite_queue)'
             ;;
         servers)
-            pattern='Sources/(Support|Actors|Raft|Store|Cluster|Commands|Manual/(Store|Durable))/'
+            pattern='Sources/(Support|Actors|Raft|Store|Cluster|Commands|Manual/(Store|Durable|Raft))/'
             pattern+='|Sources/Faults/(ConclaveHarness|ConclaveLinearizability|FaultLanguage|PlantedBugs)/'
             pattern+='|(Demos|Tests/Programs)/|Scripts/(lib/|scenarios/|platforms/portable|[a-z-]+$)'
             ;;
         platforms)
             pattern='(Sources|Demos)/|README\.md|Tests/(API|Actors|DefaultIsolation|Support|Releases|.*Stress)'
-            pattern+='|Tests/Programs/Supervision|Scripts/(lib/|platforms/|rules/|scenarios/otp|docs|api|thread)'
+            pattern+='|Tests/(Mistakes|Programs/Supervision|ScriptTests/test_platforms)'
+            pattern+='|Scripts/(lib/|platforms/|rules/|scenarios/otp|docs|api|thread)'
             ;;
     esac
-    grep -qE "^(Package\.swift|Scripts/lib/(lanes|whole-modules)\.sh|$pattern)"
+    # The gate's rules check the pages that describe a folder, and no lane of a change runs a benchmark.
+    sed -E '/^(Demos|Scripts|Tests|Sources\/[^M][^\/]*).*\/README\.md$/d; /^Scripts\/bench/d' |
+        grep -E "^(Package\.swift|Scripts/lib/(lanes|whole-modules)\.sh|$pattern)" >/dev/null
 }
 
 # MARK: Builds. All lanes share them, and each runs at most once.
@@ -41,14 +44,13 @@ released=$PWD/.build-check-release/release
 fast=(--binary "$released/conclave")
 load=("${fast[@]}" --program "$released/ClusterLoad")
 
-debug_programs() { build_step "debug programs" without_remarks swift build "${quick[@]}"; }
+debug_programs() { build_step "debug programs" without_warnings without_remarks swift build "${quick[@]}"; }
 
 debug_tests() { build_step "debug tests" without_remarks swift build "${quick[@]}" --build-tests; }
 
-optimized_programs() {
-    build_step "optimized programs" env CONCLAVE_OPTIMIZE_ONLY_SOURCES=1 \
-        swift build "${with_assertions[@]}" "${with_invariants[@]}"
-}
+optimized_build() { CONCLAVE_OPTIMIZE_ONLY_SOURCES=1 swift build "${with_assertions[@]}" "${with_invariants[@]}" "$@"; }
+
+optimized_programs() { build_step "optimized programs" optimized_build; }
 
 # usage: release_programs PRODUCT...
 release_programs() {
@@ -70,11 +72,16 @@ when_idle() {
 # The run then continues, and its last line names that check.
 if_possible() { "$@" || (($? == 3)); }
 
-# An option of the compiler would make the gate's build differ from that of Scripts/test.
+# Runs a build, and fails if it warns. An option of the compiler would make the build differ from that of Scripts/test.
 without_warnings() {
-    local output
-    output=$(find "$step_logs" \( -name 'debug programs.step' -o -name tests.step \) -exec cat {} +)
-    ! grep --text -E '^/.*:[0-9]+:[0-9]+: warning: ' <<<"$output"
+    local files
+    "$@" 2>&1 | tee "$step_logs/build" || return
+    files=$(LC_ALL=C sed -nE 's/^(\/[^:]*):[0-9]+:[0-9]+: warning: .*/\1/p' "$step_logs/build" | sort -u)
+    [[ -n $files ]] || return 0
+    printf 'The compiler warns about:\n%s\n' "$files"
+    # The next build then compiles them again, and repeats the warnings.
+    tr '\n' '\0' <<<"$files" | xargs -0 touch -c
+    return 1
 }
 
 # Tests that count steps run in the gate, so they do not count as skipped.
@@ -126,8 +133,7 @@ gate() {
     debug_programs
     in_background debug_servers
     in_background short_simulations
-    step "tests" Scripts/test
-    step "no warnings" without_warnings
+    step "tests" without_warnings Scripts/test
 }
 
 # MARK: The lanes of a change
@@ -152,9 +158,11 @@ optimized() {
     debug_programs
     optimized_programs
     in_background simulations
+    build_step "optimized tests" optimized_build --build-tests
     CONCLAVE_TEST_SIZE=full step "tests at full size" optimized_tests
-    step "first tests" optimized_tests --first
     step "actor tests with swift test" parallel_actor_tests
+    # This comes last, because it links only some of the tests.
+    step "first tests" optimized_tests --first
 }
 
 # Real clusters mostly wait, so two scripts run at a time. This list has all that mount disks, limit memory, start a

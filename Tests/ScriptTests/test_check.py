@@ -23,7 +23,7 @@ fake() {
     [[ ! -e "$1.fake" ]] || source "./$1.fake"
 }
 """
-BUILDS = ["debug programs", "optimized programs", "debug tests", "build with the thread sanitizer"]
+BUILDS = ["debug programs", "optimized programs", "optimized tests", "debug tests", "build with the thread sanitizer"]
 OF_CHANGES = ["gate", "optimized", "servers", "platforms"]
 
 
@@ -79,6 +79,11 @@ class CheckTests(unittest.TestCase):
     def test_a_change_chooses_its_lanes_whether_or_not_it_is_committed(self) -> None:
         for name, lanes in [
             ("CHANGELOG.md", []),
+            ("Sources/Store/README.md", []),
+            ("Demos/README.md", []),
+            ("Sources/Manual/README.md", ["platforms"]),
+            ("Tests/Mistakes/A.swift", ["platforms"]),
+            ("Demos/Bank/A.swift", OF_CHANGES[1:]),
             ("Tests/Store/KeyValueTests/A.swift", ["optimized"]),
             ("Sources/Manual/Actors/Ü.md", ["platforms"]),
             ("Scripts/scenarios/advice", ["servers"]),
@@ -94,9 +99,8 @@ class CheckTests(unittest.TestCase):
                 self.commit()
                 self.assertEqual(self.check("--since", "HEAD~", "--list"), self.steps("gate", *lanes))
 
-    def test_changes_count_from_the_upstream(self) -> None:
-        self.git("branch", "base")
-        self.git("branch", "--set-upstream-to", "base")
+    def test_changes_count_from_the_main_branch_of_the_origin(self) -> None:
+        self.git("update-ref", "refs/remotes/origin/main", "HEAD")
         self.assertEqual(self.check("--list"), self.steps("gate"))
         (self.root / "README.md").touch()
         self.commit()
@@ -104,7 +108,7 @@ class CheckTests(unittest.TestCase):
 
     def test_ci_runs_the_gate_with_the_test_command_of_the_readme(self) -> None:
         self.assertIn("\nScripts/check --only gate\n", (SCRIPTS.parent / ".ci/run").read_text())
-        self.assertIn('step "tests" Scripts/test\n', (SCRIPTS / "lib/lanes.sh").read_text())
+        self.assertIn('step "tests" without_warnings Scripts/test\n', (SCRIPTS / "lib/lanes.sh").read_text())
 
     def test_the_output_of_a_failure_outlasts_later_runs(self) -> None:
         self.fake("links", "echo why; false")
@@ -149,7 +153,8 @@ class CheckTests(unittest.TestCase):
 
     def test_a_wrong_choice_runs_nothing_and_keeps_the_logs_of_the_last_run(self) -> None:
         self.check("--only", "links")
-        for words in (["--only", "link"], ["--since", "no-commit"], ["--since", "HEAD", "--full"]):
+        for words in (["--only", "link"], ["--since", "no-commit"], ["--since", "HEAD", "--full"], ["--bogus"],
+                      ["--list", "--status"]):
             self.check(*words, "--only", "links", code=2)
             self.assertEqual(self.ran(), [])
             self.assertTrue((self.root / ".build-check/steps/links.step").exists())

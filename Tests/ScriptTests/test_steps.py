@@ -99,8 +99,9 @@ class StepsTests(unittest.TestCase):
 
     def test_a_warning_of_the_compiler_fails_the_gate(self):
         for line, code in (("/a/B.swift:1:2: warning: unused", 1), ("n1 warning: a test's log", 0)):
-            steps = f"source '{LIB}/lanes.sh'\nstep tests echo \"{line}\"\nstep warnings without_warnings"
+            steps = f"source '{LIB}/lanes.sh'\nstep tests without_warnings echo \"{line}\""
             self.assertEqual(run(f"whole_modules=()\n{steps}")[0], code)
+        self.assertEqual(run(f"whole_modules=()\nsource '{LIB}/lanes.sh'\nstep tests without_warnings false")[0], 1)
 
     def test_an_early_exit_is_a_failure(self):
         self.expect("exit 0", False, 1, "failed")
