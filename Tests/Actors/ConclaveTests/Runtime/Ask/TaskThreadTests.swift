@@ -1,5 +1,6 @@
 import ConclaveTestSupport
 import Dispatch
+import Synchronization
 import Testing
 
 @testable import Conclave
@@ -17,9 +18,13 @@ struct TaskThreadTests {
     }
 
     /// Asks until the actor answers on the calling task's thread. Returns false if it does not in 200 attempts. One
-    /// attempt is not enough: the actor may not be idle yet, and other tests may use the threads.
+    /// attempt is not enough: the thread's earlier loans may have used up its time.
     private nonisolated(nonsending) static func borrows(_ actor: ActorRef<Puppet.Message>) async throws -> Bool {
-        for _ in 0..<200 where try await isInline(actor) { return true }
+        for _ in 0..<200 {
+            // A worker that has answered may still have the actor, and would then take each further ask too.
+            try await waitUntil { actor.cell.tail.load(ordering: .acquiring) == CellHeader.idle }
+            if try await isInline(actor) { return true }
+        }
         return false
     }
 
