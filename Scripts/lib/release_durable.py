@@ -9,7 +9,7 @@ import json
 import pathlib
 import time
 from collections.abc import Iterator
-from typing import Any, NotRequired, TypedDict
+from typing import Any, TypedDict
 
 import release_inspector
 from cluster import CheckFailed, check, eventually, free_base_port
@@ -46,8 +46,8 @@ class Content(TypedDict):
     repeats: dict[str, str]
     # The highest fencing token.
     token: int
-    # From data format 8: deleted keys that have kept a job. Their neighbours "orphaning" must get no outcome.
-    keeping: NotRequired[list[str]]
+    # Only from data format 8: deleted keys that have kept a job. Their neighbours "orphaning" must get no outcome.
+    keeping: list[str]
 
 
 class Servers:

@@ -6,7 +6,7 @@ import json
 import pathlib
 import subprocess
 from collections.abc import Iterator, Sequence
-from typing import Any, NotRequired, TypedDict
+from typing import Any, TypedDict
 
 from cluster import CheckFailed, Client, Cluster, ReplyError, check, eventually
 from release_support import (
@@ -47,8 +47,8 @@ class Content(TypedDict):
     members: dict[str, str]
     cluster_id: str
     snapshot_index: int
-    # From data format 8: the setting notify-keyspace-events.
-    notifications: NotRequired[str]
+    # Only from data format 8: the setting notify-keyspace-events.
+    notifications: str
 
 
 def shown(value: bytes | None) -> str | None:
