@@ -76,7 +76,7 @@ private func conclaveFlooded(_ count: Int) async throws -> Double {
     }
     let time = try await p99(of: count) { try await quiet.ask(timeout: .seconds(60)) { $0 } }
     isOver.value.store(true, ordering: .relaxed)
-    await system.shutdownAfterMail()
+    await system.shutdown()
     return time
 }
 

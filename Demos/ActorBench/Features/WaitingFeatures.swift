@@ -170,7 +170,7 @@ extension Features {
                     let parent = context.myself
                     let child = try context.spawn { Value.Echo() }
                     child.send(.send(value, to: parent))
-                    child.stopAfterMail()
+                    child.stop()
                 }
             },
             [
@@ -178,7 +178,7 @@ extension Features {
                     try await trial.request { value, context in
                         let child = try context.spawn { Value.Echo() }
                         context.monitor(child) { _ in value }
-                        child.stopAfterMail()
+                        child.stop()
                     }
                 },
                 Feature("link", 10_000) { trial in
@@ -193,7 +193,7 @@ extension Features {
                 Feature("terminated", 3_000) { trial in
                     try await trial.callFromTasks { value in
                         let actor = try trial.echo()
-                        actor.stopAfterMail()
+                        actor.stop()
                         _ = try await actor.terminated()
                         return value
                     }
@@ -212,7 +212,7 @@ extension Features {
     private static func linkAndStop(_ context: borrowing Context<Value>) throws {
         let child = try context.spawn { Value.Echo() }
         context.link(child)
-        child.stopAfterMail()
+        child.stop()
     }
 }
 

@@ -15,7 +15,8 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
 
     private let lock = SpinLock()
     @exclusivity(unchecked) private var entries = OrderedEntries<Subscriber>()
-    private var mapped = MappedMembers()
+    private var index = SubscriptionIndex()
+    private var traceCount = 0
     /// How many subscriptions belong to no known key. Two of those may lead to the same key.
     @exclusivity(unchecked) private var unownedCount = 0
     private var isFinished = false
@@ -62,7 +63,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     }
 
     /// The number of subscribed actors, sequences and handlers.
-    public var subscriberCount: Int { lock.withLock { entries.count } }
+    public var subscriberCount: Int { lock.withLock { entries.count - traceCount } }
 
     /// Acquiring: pairs with the releasing stores of the count.
     var hasSubscribers: Bool { subscribers.load(ordering: .acquiring) > 0 }
@@ -71,8 +72,9 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
 
     /// Sends `actor` a message for each event from now on, until the actor ends or `unsubscribe` is called.
     ///
-    /// A second subscription replaces the first, so an actor may subscribe in `started`. Ignores ended actors. A
-    /// reference from `ActorRef.mapping` may also replace earlier ones: see there.
+    /// Each call adds a subscription, so an actor may have several filters. After a restart, its new subscriptions
+    /// replace those of the earlier incarnation, so it may subscribe in `started`. Ignores ended actors. A reference
+    /// from `ActorRef.mapping` may also replace earlier ones: see there.
     ///
     /// The subscription of a keyed actor belongs to its key, and outlasts idle stops. To subscribe a key from outside,
     /// pass its `KeyedActors`, and return `.to(key, message)`. <doc:PatternRules> has the rules for both.
@@ -105,22 +107,37 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         let actor = actor.asMember
         let hasKeys = actor.cell.mapping == nil && Message.self is any ForwardedMessage.Type
         let cell = hasKeys ? actor.cell.callingKey : actor.cell
-        let identity: AnyObject = cell ?? DroppedCount()
+        let identity = Identity()
         let id = ObjectIdentifier(identity)
         // The watch retains the identity, so that a late call cannot remove another subscriber.
-        let membership = Membership(actor) { [weak self, identity = Transferred(identity)] in
-            self?.set(nil, ObjectIdentifier(identity.value)) { mapped in
-                if let cell { mapped.remove(cell) }
-                return []
-            }
-        }
+        let membership = Membership(actor) { [weak self, identity] in self?.actorEnded(identity, cell) }
         let (deliver, prepare) = make(membership)
-        let subscribed = Subscriber.Actor(watch: membership.watch, cell: cell, id: id, prepare: prepare)
-        set(Subscriber(actor: subscribed, deliver: deliver), id) { mapped in cell.map { mapped.add($0) } ?? [] }
+        let origin = SubscriptionIndex.Origin(subscribing: cell ?? actor.cell)
+        let subscribed = Subscriber.Actor(watch: membership.watch, cell: cell, id: id, prepare: prepare, origin: origin)
+        set(Subscriber(actor: subscribed, deliver: deliver), id) { index in
+            cell.map { index.add(id, of: $0, origin) } ?? []
+        }
         membership.watch.begin()
     }
 
-    /// Ends a subscription, though the actor may still receive events that were already published.
+    private func actorEnded(_ identity: Identity, _ cell: ActorCell?) {
+        let id = ObjectIdentifier(identity)
+        let ended = lock.withLock { entries[id] }?.actor
+        set(nil, id) { index in
+            if let cell { index.remove(id, of: cell) }
+            return []
+        }
+        guard let ended, case let actor = ended.watch.target.resolved, actor.leavesTrace else { return }
+        addTrace(of: actor) { [prepare = ended.prepare] in prepare($0, false) != nil }
+    }
+
+    private func addTrace(of actor: ActorCell, isWanted: @escaping @Sendable (UnsafeRawPointer) -> Bool) {
+        let trace = Subscriber(isTrace: true) { event in actor.recordMissedEvent { isWanted(event) } }
+        set(trace, ObjectIdentifier(trace))
+        actor.afterShutdown { [weak self] in self?.set(nil, ObjectIdentifier(trace)) }
+    }
+
+    /// Ends the actor's subscriptions, though it may still receive events that were already published.
     ///
     /// If a keyed actor passes its own `KeyedActors`, only its key's subscription ends. Otherwise those of all keys do.
     public func unsubscribe<Message>(_ actor: ActorRef<Message>) {
@@ -128,19 +145,11 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         let key = actor.cell.callingKey
         if key == nil, Message.self is any ForwardedMessage.Type {
             for subscriber in snapshot.subscribers.compactMap(\.actor) where subscriber.watch.target === actor.cell {
-                remove(subscriber.id, subscriber.cell)
+                set(nil, subscriber.id) { index in subscriber.cell.map { index.removeAll(of: $0) } ?? [] }
             }
         }
         let cell = key ?? actor.asMember.cell
-        remove(ObjectIdentifier(cell), cell)
-    }
-
-    private func remove(_ id: ObjectIdentifier, _ cell: ActorCell?) {
-        set(nil, id) { mapped in
-            guard let cell else { return [] }
-            mapped.remove(cell)
-            return mapped.removeOlder(than: cell)
-        }
+        set(nil, ObjectIdentifier(cell)) { $0.removeAll(of: cell) }
     }
 
     // MARK: Tasks
@@ -158,19 +167,25 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     public func events(limit: Int = .max) -> TopicEvents<Event> {
         precondition(limit > 0, "the limit of a sequence of events must be at least 1")
         let (stream, continuation) = AsyncStream.makeStream(of: Event.self, bufferingPolicy: .bufferingNewest(limit))
-        let dropped = DroppedCount()
-        let id = ObjectIdentifier(dropped)
+        let buffer = EventBuffer()
+        let id = ObjectIdentifier(buffer)
         let subscriber = Subscriber(finish: { continuation.finish() }) { event in
-            if case .dropped = continuation.yield(event.assumingMemoryBound(to: Event.self).pointee) { dropped.up() }
+            guard buffer.admit() else { return }
+            let result = continuation.yield(event.assumingMemoryBound(to: Event.self).pointee)
+            if case .dropped = result { buffer.recordDropped() }
         }
         set(subscriber, id)
-        // Retains `dropped` until the end of the subscription, so that its identity stays unique.
-        continuation.onTermination = { [weak self, dropped] _ in
-            withExtendedLifetime(dropped) { self?.set(nil, id) }
+        // Retains `buffer` until the end of the subscription, so that its identity stays unique.
+        continuation.onTermination = { [weak self, buffer] termination in
+            self?.set(nil, id)
+            guard termination == .cancelled, let reader = buffer.reader, reader.isMailEnding, reader.missesEvents else {
+                return
+            }
+            self?.addTrace(of: reader) { _ in true }
         }
         // Check after adding the subscriber, because an earlier `finish` could not have ended this sequence.
         if lock.withLock({ isFinished }) { continuation.finish() }
-        return TopicEvents(stream: stream, dropped: dropped)
+        return TopicEvents(stream: stream, buffer: buffer)
     }
 
     /// Ends all current and future sequences after any events they have buffered, without affecting actors.
@@ -184,7 +199,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     /// Calls `handler` on the publisher's thread for each event while the topic lives.
     package func observe(_ handler: @escaping @Sendable (Event) -> Void) {
         // The handler retains this object, so that its identifier is not reused.
-        let identity = DroppedCount()
+        let identity = Identity()
         let subscriber = Subscriber(deliver: { event in
             withExtendedLifetime(identity) { handler(event.assumingMemoryBound(to: Event.self).pointee) }
         })
@@ -193,14 +208,14 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
 
     /// Adds or replaces a subscriber, or removes it if `subscriber` is nil.
     ///
-    /// - Parameter updateMapped: returns the mapped references to remove in the same step.
+    /// - Parameter updateIndex: returns the subscriptions to remove in the same step.
     private func set(
         _ subscriber: Subscriber?,
         _ id: ObjectIdentifier,
-        updateMapped: (inout MappedMembers) -> [ActorCell] = { _ in [] }
+        updateIndex: (inout SubscriptionIndex) -> [ObjectIdentifier] = { _ in [] }
     ) {
         lock.lock()
-        var removed = updateMapped(&mapped).map { entries.remove(ObjectIdentifier($0)) }
+        var removed = updateIndex(&index).map { entries.remove($0) }
         if let subscriber {
             removed.append(entries.set(subscriber, for: id))
         } else {
@@ -208,6 +223,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         }
         if subscriber?.isUnowned == true { unownedCount += 1 }
         unownedCount -= removed.count { $0?.isUnowned == true }
+        traceCount += (subscriber?.isTrace == true ? 1 : 0) - removed.count { $0?.isTrace == true }
         subscribers.store(entries.count, ordering: .releasing)
         lock.unlock()
         for subscriber in removed { subscriber?.actor?.watch.cancel() }
@@ -217,18 +233,14 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
 /// A topic's events as a sequence.
 public struct TopicEvents<Event: Sendable>: AsyncSequence, Sendable {
     fileprivate let stream: AsyncStream<Event>
-    fileprivate let dropped: DroppedCount
+    let buffer: EventBuffer
 
     /// Events that were dropped because the buffer was full.
-    public var droppedCount: Int { dropped.value }
+    public var droppedCount: Int { buffer.droppedCount }
 
     /// Returns an iterator that continues where the previous iterator stopped.
     public func makeAsyncIterator() -> AsyncStream<Event>.Iterator { stream.makeAsyncIterator() }
 }
 
-/// Counts a sequence's dropped events. The object also identifies the subscription.
-private final class DroppedCount: Sendable {
-    private let count = Atomic<Int>(0)
-    var value: Int { count.load(ordering: .relaxed) }
-    func up() { count.add(1, ordering: .relaxed) }
-}
+/// Identifies a subscription.
+private final class Identity: Sendable {}

@@ -34,14 +34,11 @@ final class GracefulStop: Sendable {
 
     func run() async {
         // 1. The program ends, and can use all references meanwhile.
-        await runUntilFed()
-        if routers.hasWork, await endsCluster() { await feedLastInstances() }
-        await limit.wait(in: .program, isHopeless: isLeaseAtRisk) { await self.take(.close) }
-        if await !limit.waitForProgram({ await self.take(.endSingletons) }) { await take(.hurry) }
+        await endSingletons()
         await endNamedActors()
 
         // 2. The references pass on what they have accepted. Turns send through routers, so those come last.
-        let drainLimit = limit.begin(.references, waitsForMajority: local.system.shutdownPlan?.isAfterMail == true)
+        let drainLimit = limit.begin(.references)
         try? await durable.router.ask(timeout: .never) { .drain(drainLimit, $0) }
         await flushNotices(in: .references)
         await routers.empty(in: .references)
@@ -59,6 +56,7 @@ final class GracefulStop: Sendable {
 
     /// Lets the singletons finish their mail while the actors that the program has spawned before them still run.
     func finishSingletonsMail() async {
+        async let _ = passBacklogsAtHalfTime()
         await runUntilFed()
         await routers.finishBacklogs()
     }
@@ -85,6 +83,23 @@ final class GracefulStop: Sendable {
     }
 
     // MARK: The program
+
+    private func endSingletons() async {
+        async let _ = passBacklogsAtHalfTime()
+        await runUntilFed()
+        if routers.hasWork, await endsCluster() { await feedLastInstances() }
+        await limit.wait(in: .program, isHopeless: isLeaseAtRisk) { await self.take(.close) }
+        if await !limit.waitForProgram({ await self.take(.endSingletons) }) { await take(.hurry) }
+    }
+
+    /// The other half is for the hooks, for the start of the successors, and for the way of the mail to them.
+    private func passBacklogsAtHalfTime() async {
+        guard let time = limit.halfTime, !local.runsAlone else { return }
+        do { try await local.system.clock.sleep(for: .nanoseconds(time.since(local.now))) } catch { return }
+        guard await peers.majorityRemains() else { return }
+        parts.localStatus.shared.withLock { $0.passesBacklogs = true }
+        membershipActor.send(.check)
+    }
 
     /// If the peers are silent, the hooks need the rest of the lease.
     @Sendable private func isLeaseAtRisk() -> Bool { parts.localStatus.isLeaseAtRisk }
@@ -214,9 +229,7 @@ final class GracefulStop: Sendable {
         while case let current = traffic(to: server), current.queuedBytes > 0, current.bytesSent < goal {
             do { try await local.system.clock.sleep(for: .milliseconds(10)) } catch { return }
         }
-        // Any answer shows that the earlier frames have arrived. After an error, the peer or the connection has ended.
-        let address = RemoteAddress(server: server, process: 0, export: 0)
-        _ = try? await parts.links.remote.inbox(at: server).ask(timeout: .never) { .isAlive(address, $0) }
+        await parts.links.remote.waitForArrival(at: server)
     }
 
     private func traffic(to server: NodeID) -> RemoteTraffic {

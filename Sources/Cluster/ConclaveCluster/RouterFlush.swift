@@ -26,7 +26,7 @@ final class RouterFlush: Sendable {
     func feedLocal() async {
         await forEachRoute { [self] name, route in
             guard isHere(name, route) else { return }
-            let isFed = await feed(name, route) { !self.isHere(name, route) }
+            let isFed = await feed(name, route) { [self] in !isHere(name, route) || passesBacklog(name, route) }
             if !isFed, isHere(name, route) { recordStall(name, route) }
         }
     }
@@ -44,10 +44,12 @@ final class RouterFlush: Sendable {
 
     /// Lets the singletons that run here receive what is in their mailboxes. Each handler has its own limit.
     func finishBacklogs() async {
-        await limit.waitForProgram {
-            await self.forEachRoute { _, route in
-                if let instance = route.localInstance, instance.finishesMail { await instance.mailReceived() }
-            }
+        await forEachRoute { [self] name, route in
+            guard let instance = route.localInstance, instance.finishesMail else { return }
+            await limit.waitForProgram(
+                isHopeless: { self.passesBacklog(name, route) },
+                { await instance.mailReceived() }
+            )
         }
     }
 
@@ -99,6 +101,10 @@ final class RouterFlush: Sendable {
         let ownership = parts.replica.view.ownership
         let owner = ownership.membership(epoch: ownership.singletons[name]?.owner)
         return route.isOffered && (owner == nil || owner?.holder == local.own)
+    }
+
+    private func passesBacklog(_ name: ClusterName, _ route: any AnyRoute) -> Bool {
+        parts.localStatus.passesBacklog(of: name, route, in: parts.replica.view.ownership)
     }
 
     private func hasCandidate(_ name: ClusterName) -> Bool {

@@ -84,7 +84,7 @@ extension Loopback {
                 if ending == .closeOutput { connection.closeOutput() }
             }
             let system = server.system
-            async let shutdown: Void = ending == .finish ? system.shutdownAfterMail() : system.shutdown()
+            async let shutdown: Void = system.shutdown()
             #expect(await unsent.next() > 0)
             #expect(client.write(8 << 20) == 8 << 20)
             #expect(client.read() == 12_000_000)

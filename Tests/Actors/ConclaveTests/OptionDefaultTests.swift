@@ -18,12 +18,11 @@ import Testing
     @Test("the initialiser of SpawnOptions sets the options that are off by default")
     func spawnOptions() {
         let plain = SpawnOptions()
-        #expect(!plain.restartsWithoutLimit && !plain.stopsAfterMail)
+        #expect(!plain.restartsWithoutLimit)
         #expect(plain.startTimeout == nil && plain.borrowsTaskThreads == nil && plain.onFailure == nil)
         let unlimited = SpawnOptions(restartsWithoutLimit: true, startTimeout: .seconds(3))
-        #expect(unlimited.restartsWithoutLimit && unlimited.startTimeout == .seconds(3) && !unlimited.stopsAfterMail)
-        let thorough = SpawnOptions(stopsAfterMail: true, borrowsTaskThreads: false)
-        #expect(thorough.stopsAfterMail && thorough.borrowsTaskThreads == false)
+        #expect(unlimited.restartsWithoutLimit && unlimited.startTimeout == .seconds(3))
+        #expect(SpawnOptions(borrowsTaskThreads: false).borrowsTaskThreads == false)
     }
 
     @Test("one call gives an actor a bounded mailbox and onFailure")

@@ -139,14 +139,10 @@ final class MailLoad: Sendable {
         return try await task.value
     }
 
-    /// - Parameter way: 0 is `stop`, 1 is `shutdown`, and 2 is `shutdownAfterMail`.
+    /// - Parameter way: 0 is `stop`, and 1 is `shutdown`.
     func stop(way: Int) async throws -> Figures {
         let time = await ContinuousClock().measure {
-            switch way {
-            case 0: await cluster.stop()
-            case 1: await cluster.system.shutdown()
-            default: await cluster.system.shutdownAfterMail()
-            }
+            if way == 0 { await cluster.stop() } else { await cluster.system.shutdown() }
         }
         _ = try await finish()
         return ["seconds": time / .seconds(1)]

@@ -12,6 +12,7 @@ final class StopLimit: Sendable {
     private struct State {
         var beganAt: Nanoseconds?
         var deadlines: [Part: Nanoseconds] = [:]
+        var halfTime: Nanoseconds?
     }
 
     private let local: LocalServer
@@ -30,6 +31,16 @@ final class StopLimit: Sendable {
         let beganAt = state.withLock { $0.beganAt } ?? local.now
         let quarter = local.system.shutdownPlan?.deadline.map { Nanoseconds(count: $0).since(beganAt) / 4 }
         return beganAt + min(Nanoseconds(Duration.seconds(2)), quarter ?? .max)
+    }
+
+    /// When half of the time is over that a shutdown had left at the first call. Nil without a time limit.
+    var halfTime: Nanoseconds? {
+        let now = local.now
+        let half = local.system.shutdownPlan?.deadline.map { now + Nanoseconds(count: $0).since(now) / 2 }
+        return state.withLock { state in
+            state.halfTime = state.halfTime ?? half
+            return state.halfTime
+        }
     }
 
     /// Returns the limit of a wait that begins now. The first call in a shutdown fixes the part's deadline.

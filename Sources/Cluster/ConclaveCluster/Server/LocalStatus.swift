@@ -16,6 +16,8 @@ final class LocalStatus: Sendable {
         var isStranded = false
         /// Nil until the graceful stop begins.
         var stage: StopStage?
+        /// A shutdown has no more time for the backlog of a singleton that another server can run.
+        var passesBacklogs = false
         var isStopped = false
         /// Why Raft stopped.
         var failure: ExitReason?
@@ -67,6 +69,17 @@ final class LocalStatus: Sendable {
     /// Whether this server can pass messages and singletons to the member.
     func isOpen(_ member: MembershipEntry) -> Bool {
         isActive(member) && reaches(member.server, process: member.process)
+    }
+
+    /// Whether another server can take over this singleton.
+    func hasSuccessor(for name: ClusterName, in ownership: Ownership) -> Bool {
+        let candidates = ownership.singletons[name]?.candidates.compactMap(ownership.membership(epoch:)) ?? []
+        return candidates.contains { $0.server != local.id && isOpen($0) }
+    }
+
+    /// Whether the singleton's successor must get the rest of its backlog.
+    func passesBacklog(of name: ClusterName, _ route: any AnyRoute, in ownership: Ownership) -> Bool {
+        shared.withLock { $0.passesBacklogs } && route.passesMailOn && hasSuccessor(for: name, in: ownership)
     }
 
     /// The error of a call that got no answer.

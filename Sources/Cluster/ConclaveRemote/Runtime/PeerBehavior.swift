@@ -240,7 +240,6 @@ extension ActorHandle {
     fileprivate func stop(_ order: StopOrder) {
         switch order {
         case .stop: untyped.stop()
-        case .afterMail: untyped.stopAfterMail()
         case .kill: untyped.kill()
         }
     }

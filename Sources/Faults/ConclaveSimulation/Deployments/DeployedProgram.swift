@@ -19,6 +19,8 @@ struct DeployedProgram: Sendable {
         let asksStock: Bool
         /// The time of the `stopping` hooks of these two. The stock needs half of it to start.
         let saveTime: Duration
+        /// See `SlowWork`.
+        let hasSlowWork: Bool
 
         init(using random: inout SimulationRandom) {
             brokenCount = Int.random(in: 0..<8, using: &random) == 0 ? 4 : 0
@@ -28,12 +30,13 @@ struct DeployedProgram: Sendable {
             asksStock = Bool.random(using: &random)
             let isQuick = brokenCount > 0 || Bool.random(using: &random)
             saveTime = isQuick ? quickSave : .seconds(Int.random(in: 2...4, using: &random))
+            hasSlowWork = brokenCount == 0 && Bool.random(using: &random)
         }
 
         var description: String {
             let asks = asksStock ? " and asks the stock" : ""
             return "a singleton that takes \(pace.milliseconds) ms\(asks), hooks of \(saveTime.milliseconds) ms, "
-                + "\(brokenCount) broken singletons, and \(hasJobs ? "jobs" : "no jobs")"
+                + "\(hasSlowWork ? "slow work, " : "")\(brokenCount) broken singletons, and \(hasJobs ? "jobs" : "no jobs")"
         }
     }
 
@@ -187,6 +190,8 @@ struct DeployedProgram: Sendable {
 
     private static let quickSave = Duration.milliseconds(20)
 
+    /// Nil unless the settings have it.
+    var slowWork: SlowWork.Actors?
     private let desk: Desk
     private let hasJobs: Bool
     private let busy: ActorRef<Letter>

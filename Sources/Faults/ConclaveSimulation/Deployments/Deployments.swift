@@ -9,21 +9,21 @@ internal import RaftCore
 /// They stop them one after another or all at once, mostly under load. They also do so on slow disks, across cut links,
 /// and while a peer reconnects. Each stop must end in time and run its hooks. `Bookings` checks the messages.
 struct Deployments: Sendable {
-    private enum Call: String, CaseIterable {
-        case stop, shutdown
-        case shutdownAfterMail = "shutdown-after-mail"
-    }
+    private enum Call: String, CaseIterable { case stop, shutdown }
 
     private let simulation: Simulation
     private let options: RaftRunOptions
     private let settings: DeployedProgram.Settings
     private let servers: SimulatedActorCluster<DeployedProgram>
     private let bookings = Bookings()
+    private let slowWork = SlowWork()
     private var random: SimulationRandom
     private var counts: [String: Int] = [:]
     private var hasLoad = true
     /// How long all disks stall during the current stops.
     private var stallTime = Duration.zero
+    /// How much longer the current stop may take.
+    private var backlogTime = Duration.zero
     /// The durable actors of the numbers before this one no longer change.
     private var firstOpenNumber = 0
     private var bookedCount = 0
@@ -35,8 +35,10 @@ struct Deployments: Sendable {
         let settings = DeployedProgram.Settings(using: &random)
         self.settings = settings
         self.random = random
-        servers = try SimulatedActorCluster(simulation, servers: options.nodes) { [bookings] in
-            try await DeployedProgram($0, settings, bookings)
+        servers = try SimulatedActorCluster(simulation, servers: options.nodes) { [bookings, slowWork] in
+            var program = try await DeployedProgram($0, settings, bookings)
+            if settings.hasSlowWork { program.slowWork = try slowWork.start(on: $0, in: simulation) }
+            return program
         }
     }
 
@@ -107,6 +109,9 @@ struct Deployments: Sendable {
             story.tell("operators repair the links, and restart what they have stopped")
             for id in group { try servers.restart(id) }
             try await waitForHealth()
+            try await wait(upTo: SlowWork.backlogTime) { [slowWork] in
+                slowWork.finding.map { SimulationError.violation("deployments: \($0)") }
+            }
         }
         for id in ids { servers.machine(of: id).slowDisk(by: .zero) }
         try await checkBookings()
@@ -135,6 +140,9 @@ struct Deployments: Sendable {
                 }
             case nil: for program in group.compactMap(servers.program) { program.sendToBrokenSingletons() }
             }
+            for sender in pileUpSlowWork(before: group) {
+                producers.addTask { [self] in await slowWork.produce(from: sender, in: simulation) }
+            }
             bookings.recordStop()
             try await withThrowingTaskGroup(of: Void.self) { stops in
                 for id in group {
@@ -145,6 +153,23 @@ struct Deployments: Sendable {
                 try await stops.waitForAll()
             }
         }
+    }
+
+    /// Does that if the slow singleton's server is about to stop alone. Returns the servers that go on sending.
+    private mutating func pileUpSlowWork(before group: [NodeID]) -> [(id: NodeID, actors: SlowWork.Actors)] {
+        backlogTime = .zero
+        let round = bookings.round
+        let host = servers.cluster(on: group[0])?.status.singletons.first { $0.name == "slow" }?.server
+        guard round.fault == nil, round.hasSuccessor, round.keepsMajority, host == group[0],
+            let busy = servers.program(on: group[0])?.slowWork
+        else { return [] }
+        let senders = servers.servers.filter { $0 != host }.prefix(2).compactMap { id in
+            servers.program(on: id)?.slowWork.map { (id: id, actors: $0) }
+        }
+        record("slow-work")
+        backlogTime = SlowWork.backlogTime
+        slowWork.pileUp(at: busy, from: senders)
+        return senders
     }
 
     private mutating func stallDisks() {
@@ -195,9 +220,13 @@ struct Deployments: Sendable {
         let start = simulation.time
         story.tell("operators call \(call) on server-\(id.rawValue)")
         switch call {
-        case .stop: await cluster.stop()
+        case .stop:
+            // The cluster's stop leaves the program's own actors running.
+            let worker = servers.program(on: id)?.slowWork?.worker
+            worker?.stop()
+            _ = try await worker?.terminated()
+            await cluster.stop()
         case .shutdown: await cluster.system.shutdown()
-        case .shutdownAfterMail: await cluster.system.shutdownAfterMail()
         }
         let time = simulation.time - start
         story.tell("server-\(id.rawValue) has stopped after \(time.milliseconds) ms")
@@ -210,7 +239,7 @@ struct Deployments: Sendable {
     private func longestTime(of call: Call) -> Duration {
         let round = bookings.round
         guard round.fault == .cutLinks || !round.keepsMajority else {
-            return .seconds(settings.brokenCount > 0 && round.fault == nil ? 15 : 25) + stallTime
+            return .seconds(settings.brokenCount > 0 && round.fault == nil ? 15 : 25) + stallTime + backlogTime
         }
         return call == .stop ? .seconds(75) : ActorSystem.shutdownTime
     }

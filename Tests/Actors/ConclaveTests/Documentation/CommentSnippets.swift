@@ -19,9 +19,6 @@ private enum CommentSnippets {
         account.stop()
         _ = try await account.terminated()
 
-        account.send(.deposit(10))
-        account.stopAfterMail()  // the account still receives the deposit
-
         let reason = try await account.terminated()
         if case .failed(let error) = reason { print("the account has failed: \(error)") }
 
@@ -53,8 +50,7 @@ private enum CommentSnippets {
 
         try await system.clock.sleep(until: system.clock.now.advanced(by: .seconds(1)))
 
-        account.send(.deposit(10))
-        await system.shutdownAfterMail(within: .seconds(10))
+        await system.shutdown()
 
         let reason = try await system.terminated()
         print("the system has ended: \(reason)")

@@ -180,7 +180,7 @@ import Testing
     // MARK: Stops
 
     @Test(
-        "shutdownAfterMail delivers and flushes the mail, also behind a link",
+        "shutdown delivers and flushes the mail, also behind a link",
         .proves("stop-8", "pool-9"),
         arguments: ActorKind.allCases,
         [false, true]
@@ -193,7 +193,7 @@ import Testing
         let call = HungCall()
         try await specimen.begin { _ in call() }
         try await specimen.sendNote("waiting")
-        let shutdown = Task { await specimen.system.shutdownAfterMail() }
+        let shutdown = Task { await specimen.system.shutdown() }
         try await waitUntil { session.cell.hasEnded.load(ordering: .acquiring) }
         #expect(await call.release())
         await shutdown.value

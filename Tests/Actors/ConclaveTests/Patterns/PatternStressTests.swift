@@ -85,7 +85,7 @@ import Testing
                 }
             }
         }
-        await system.shutdownAfterMail()
+        await system.shutdown()
         let streams = Dictionary(grouping: received.entries) { $0 / 100 * 10 + $0 % 10 }
         let isOrdered = streams.values.allSatisfy { $0 == $0.sorted() }
         #expect(received.count == 400)

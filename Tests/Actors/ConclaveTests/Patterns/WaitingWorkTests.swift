@@ -4,7 +4,7 @@ import Testing
 
 /// What becomes of work that waits outside of a mailbox when its actor ends.
 @Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct WaitingWorkTests {
-    @Test("shutdownAfterMail runs a pool's waiting jobs", .proves("pool-9", "stop-8"), arguments: [false, true])
+    @Test("shutdown runs a pool's waiting jobs", .proves("pool-9", "stop-8"), arguments: [false, true])
     func pool(hangs: Bool) async throws {
         let system = ActorSystem("pool", failureOutput: .none)
         let gate = AsyncGate()
@@ -18,7 +18,7 @@ import Testing
             let snapshot = await system.snapshot()
             return snapshot["/pool/worker-0"]?.details?.waitTime != nil && snapshot["/pool"]?.mailboxDepth == 4
         }
-        async let shutdown: Void = system.shutdownAfterMail(within: nil)
+        async let shutdown: Void = system.shutdown(within: nil)
         if hangs { await shutdown } else { try await waitUntil { await system.snapshot().root.state == .ending } }
         gate.open()
         await shutdown

@@ -45,13 +45,12 @@ private func outcome(of call: () async throws -> Void) async -> String {
 
 @Suite(.admitted(.realTime)) struct DistributedStopTests {
     enum Ending: CaseIterable {
-        case stop, shutdown, shutdownAfterMail
+        case stop, shutdown
 
         func apply(to cluster: ActorCluster) async {
             switch self {
             case .stop: await cluster.stop()
             case .shutdown: await cluster.system.shutdown()
-            case .shutdownAfterMail: await cluster.system.shutdownAfterMail()
             }
         }
     }

@@ -190,7 +190,7 @@ private struct Lobby: DurableBehavior {
         // The window lets ten of them run at a time.
         try world.simulation.run {
             for number in 0..<100 { journals.send(.init(steps: [.append(number)]), to: "a") }
-            await system.shutdownAfterMail(within: .seconds(seconds))
+            await system.shutdown(within: .seconds(seconds))
         }
         let warnings = world.ledger.now.lines.filter { $0.contains("are discarded, because the shutdown's time") }
         world.servers.kill(Self.first)

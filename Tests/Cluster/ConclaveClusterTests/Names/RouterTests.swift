@@ -20,7 +20,15 @@ import Testing
         Message
     > {
         let membershipActor = try world.system(1).spawn { IdleMembershipActor() }
-        return try world.system(1).spawn { SingletonRouter(destination: destination, membershipActor: membershipActor) }
+        let remote = world.node(1)
+        return try world.system(1).spawn {
+            SingletonRouter(
+                destination: destination,
+                leftMail: LeftMail(),
+                remote: remote,
+                membershipActor: membershipActor
+            )
+        }
     }
 
     @Test("a router keeps its messages if its target has ended", .proves("unique-15"), arguments: [UInt64(1), 2])

@@ -140,13 +140,13 @@ import Testing
         }
     }
 
-    @Test("stopAfterMail lets a remote actor receive what was sent before", .proves("remote-6"))
-    func stopAfterMail() throws {
+    @Test("stop lets a remote actor receive what was sent before", .proves("remote-6"))
+    func stopBehindMail() throws {
         try RemoteWorld.run { world in
             let desk = try world.desk()
             desk.send(.nap(seconds: 1))
             desk.send(.blob(RemoteDesk.pattern(200_000)))
-            desk.stopAfterMail()
+            desk.stop()
             _ = try await desk.terminated()
             #expect(world.log.lines == ["blob"])
         }

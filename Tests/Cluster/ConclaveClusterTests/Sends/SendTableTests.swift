@@ -25,7 +25,7 @@ import Testing
     /// A word for each situation, and in it a letter for each way. `H`: all messages are handled. `R`: the others
     /// are refused to their sender. `L`: some are lost, and counted as dead letters.
     ///
-    /// The sender stops with `shutdownAfterMail`, and the receiver with `shutdown`. They share a system in the rows
+    /// The sender and the receiver stop with `shutdown`. They share a system in the rows
     /// `local`, `keyed` and `singleton`.
     private static let table: [SendWorld.Reference: String] = [
         .local: "LRHH LRRR HHHH LRRH LRRH",
@@ -66,7 +66,7 @@ import Testing
             // A durable receiver stops during its first commit. Two commits would take all accepted offers.
             let isEarly = reference == .durable && situation == .receiverStops
             await world.simulation.sleep(for: .milliseconds(isEarly ? 20 : 100))
-            if situation == .senderStops { await world.sender.system.shutdownAfterMail() }
+            if situation == .senderStops { await world.sender.system.shutdown() }
             if situation == .receiverStops {
                 await world.receiver.system.shutdown()
                 // Until then, a router keeps its messages for another receiver.

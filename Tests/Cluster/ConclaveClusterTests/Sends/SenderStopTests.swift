@@ -7,7 +7,7 @@ import Testing
 /// How long a graceful stop passes on what its server has accepted. All times are virtual.
 @Suite(.admitted(.computing)) struct SenderStopTests {
     enum Stop: CaseIterable {
-        case cluster, shutdown, afterMail
+        case cluster, shutdown
     }
 
     private func send(_ count: Int, bytes: Int = 0, in world: SendWorld) throws {
@@ -24,7 +24,6 @@ import Testing
             switch stop {
             case .cluster: await world.sender.stop()
             case .shutdown: await world.sender.system.shutdown()
-            case .afterMail: await world.sender.system.shutdownAfterMail()
             }
         }
         return world.simulation.time - start
@@ -66,7 +65,7 @@ import Testing
 
     /// The quick size has each reference and each stop.
     private static let slowStops: [(SendWorld.Reference, Stop)] = testSize(
-        quick: [(.singleton, .shutdown), (.remoteSingleton, .cluster), (.remoteSingleton, .afterMail)],
+        quick: [(.singleton, .shutdown), (.remoteSingleton, .cluster), (.remoteSingleton, .shutdown)],
         full: [SendWorld.Reference.singleton, .remoteSingleton].flatMap { reference in
             Stop.allCases.map { (reference, $0) }
         }
@@ -103,7 +102,7 @@ import Testing
     func timeLimit() throws {
         let world = try SendWorld(.remoteSingleton)
         try send(200, in: world)
-        #expect(try time(of: .afterMail, in: world).components.seconds == 26)
+        #expect(try time(of: .shutdown, in: world).components.seconds == 26)
         try world.simulation.advance(by: .seconds(2))
         #expect(try world.handled().count + world.deadLetters == 200)
     }

@@ -58,7 +58,7 @@ import Testing
 
     private static let backlogs: [StopSituation] = [
         .backlog("20 s in a router", mail: 200, capacity: 10, handled: 200),
-        .backlog("20 s in a mailbox", .afterMail, mail: 200, capacity: nil, handled: 200).fullOnly,
+        .backlog("20 s in a mailbox", .shutdown, mail: 200, capacity: nil, handled: 200).fullOnly,
         .backlog("20 s with a timeout of 25 s", mail: 200, capacity: 10, timeout: 25, handled: 200).fullOnly,
         .backlog("100 s without a time limit", .stop, mail: 1000, capacity: 10, handled: 1000).fullOnly,
         .backlog(
@@ -103,7 +103,7 @@ import Testing
             handled: 260,
             savesState: false
         ).fullOnly,
-        .chain("to a plain actor", .afterMail, capacity: 10, toSingleton: false, arriving: 185),
+        .chain("to a plain actor", .shutdown, capacity: 10, toSingleton: false, arriving: 185),
         .chain("to a singleton, in a stop", .stop, capacity: 10, toSingleton: true, arriving: 185).fullOnly,
         .chain("to a singleton, in a shutdown", .shutdown, capacity: 10, toSingleton: true, arriving: 185),
         .chain("from a mailbox to a singleton", .stop, capacity: nil, toSingleton: true, arriving: 200),
@@ -111,7 +111,7 @@ import Testing
             let world = try World(1) { _, _ in World.Program() }
             let worker = try world.cluster(1).singleton("w") { _ in Worker(tally: world.tally, pace: .zero) }
             World.Program(workers: [worker]).send(10)
-            try world.end(.afterMail)
+            try world.end(.shutdown)
             #expect(world.tally["handled"] == 10)
         },
     ]

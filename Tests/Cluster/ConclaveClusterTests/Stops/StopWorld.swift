@@ -5,7 +5,7 @@ import Testing
 
 /// A simulated cluster whose servers a test stops. Server 1 runs all singletons.
 struct StopWorld: Sendable {
-    enum End: CaseIterable { case stop, shutdown, afterMail }
+    enum End: CaseIterable { case stop, shutdown }
 
     final class Tally: Sendable {
         private let counts = Mutex<[String: Int]>([:])
@@ -133,7 +133,6 @@ struct StopWorld: Sendable {
                         switch end {
                         case .stop: await cluster.stop()
                         case .shutdown: await cluster.system.shutdown()
-                        case .afterMail: await cluster.system.shutdownAfterMail()
                         }
                         servers.kill(cluster.id)
                     }

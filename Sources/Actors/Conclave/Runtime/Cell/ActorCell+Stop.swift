@@ -1,25 +1,24 @@
-// A stop that lets the actor finish its work. The actor stays in the phase `running` meanwhile.
+// Performs a `StopState`. The actor stays in the phase `running` while it finishes its work.
 //
 // It receives its mail up to an `EndOfMail`. Then its mailbox is *closed*: it receives only signals, such as the
-// results of its asks, and runs `batchEnded` after each. When no result is open, it begins to end. An actor without any
-// work skips all this. `StopLimit.swift` has the time limits.
+// results of its asks, and runs `batchEnded` after each. An actor without any work skips all this.
 
 internal import Synchronization
 
-/// How far the stop of an actor has come.
+/// The stop of an incarnation, and what outlasts it.
 struct CellStop {
-    /// The calls of `ActorRef.stop` that have not taken effect, oldest first. They outlast an incarnation.
+    var state = StopState.none
+    /// Posts the next check of `state`.
+    var timer: TimerEntry?
+    /// The calls of `ActorRef.stop` that have not taken effect, oldest first.
     var requests: ArraySlice<EndOfMail> = []
+    var earlyLimit: EarlyLimit?
     /// How many of the stops that `ActorCell.endsOfMail` counts have taken effect in this incarnation.
     var endsReached: UInt16 = 0
     /// Messages that have reached the closed mailbox, for the next incarnation. A bounded mailbox keeps its own.
     var kept = NodeChain()
-    var hasKeptMail = false
-    /// The actor ends without the results of its asks and work.
-    var skipsResults = false
-    /// A handler was cancelled because its time was over.
-    var isOverdue = false
-    var limit = StopLimit()
+
+    var outlastsIncarnation: Bool { !requests.isEmpty || earlyLimit != nil }
 }
 
 // The caller of these methods has the scheduling right.
@@ -62,7 +61,7 @@ extension ActorCell {
 
     /// `ActorRef.stop` has found the actor idle, so the mail that waits now has come later.
     func stopIdle(isLast: Bool) {
-        if let sideTable, sideTable.stop.hasKeptMail {
+        if let sideTable, !sideTable.stop.kept.isEmpty {
             // The stop is for the incarnation that receives that mail.
             let end = EndOfMail(of: self, isOrdered: false, isLast: isLast)
             sideTable.stop.kept.append(end.makeNode(ThreadState.current))
@@ -84,15 +83,13 @@ extension ActorCell {
             limitHandlers(since: since)
         case .afterHandler(let since):
             if isAtRest { return take(life.receiveExit(.shutdown)) }
-            ensureSideTable().stop.skipsResults = true
-            closeMailbox()
+            closeMailbox(skippingResults: true)
             limitHandlers(since: since)
         case .hurried(let cutoff):
             ensureSideTable().wasHurried.store(true, ordering: .relaxed)
             if life.phase == .starting || isAtRest { return take(life.receiveExit(.shutdown)) }
-            withSideTable { $0.stop.limit.cutoff = min($0.stop.limit.cutoff, cutoff) }
             closeMailbox()
-            limitHandlers(since: order.time)
+            limitHandlers(since: order.time, cutoff: cutoff)
         }
     }
 
@@ -112,6 +109,7 @@ extension ActorCell {
     func endAsIdle() {
         if case .brutalKill = shutdown { return orderEnd(isFinal: true) }
         life.orderEnd(isUnlimited: !hasChosenShutdown)
+        if sideTable == nil { return incarnation.close() }
         closeMailbox()
     }
 
@@ -124,8 +122,7 @@ extension ActorCell {
         // The restart that an earlier stop has asked for is off, so this incarnation gets the mail behind that stop.
         if incarnation.pointee.isClosed, !life.isPastMail, life.endReason == nil {
             reopenMailbox()
-            sideTable?.stop.limit.results = nil
-            sideTable?.stop.skipsResults = false
+            sideTable?.stop.state.reopenMailbox()
         }
         let isLast = refuseLaterSenders(isOrdered: true)
         guard isAtRest, isMailboxEmpty, !keepsKeys else {
@@ -172,28 +169,36 @@ extension ActorCell {
         if restart != .temporary, !life.isFinal { ensureSideTable().stop.endsReached += 1 }
     }
 
-    private func closeMailbox() {
-        incarnation.pointee.isClosed = true
-        incarnation.pointee.needsAttention = true
+    private func closeMailbox(skippingResults: Bool = false) {
+        ensureSideTable().stop.state.closeMailbox(skippingResults: skippingResults)
+        incarnation.close()
         cancelEndlessWork()
+        updateGroups()
     }
 
-    /// An ask or background work has delivered its result, or was cancelled.
+    /// An ask or background work is about to deliver its result, or is cancelled.
     @inline(__always)
     func recordResult(in sideTable: CellSideTable) {
         sideTable.resourceOwner?.resultArrived()
-        if incarnation.pointee.isClosed || sideTable.stop.limit.handler != nil {
-            incarnation.pointee.needsAttention = true
-        }
+        if sideTable.forewarning != nil { recordForewarnedResult(in: sideTable) }
+        if case .none = sideTable.stop.state, !incarnation.pointee.isClosed { return }
+        incarnation.pointee.needsAttention = true
     }
 
     /// Ends the incarnation if it has no more work. Called between two handlers, while the mailbox is closed.
     func continueStop() {
         guard life.phase == .running, life.endReason == nil, !isInHold || awaitsRestart else { return }
-        if awaitsResults, finishesHandler, !awaitsRestart, let sideTable, !sideTable.stop.skipsResults {
-            sideTable.endTimers()  // they would begin new work
-            return limitResults()
-        }
+        guard awaitsResults, finishesMail, !awaitsRestart, let sideTable else { return flush() }
+        if !sideTable.stop.state.skipsResults { sideTable.endTimers() }  // they would begin new work
+        let left = StopState.Remainder(
+            stashed: sideTable.stash.count + sideTable.unstashed.count,
+            open: sideTable.openResultCount
+        )
+        let newest = sideTable.unstashed.isEmpty ? sideTable.startOfResultWait : now
+        perform(sideTable.stop.state.awaitResults(left, newest: newest, at: now, allowance: handlerLimit))
+    }
+
+    func flush() {
         guard incarnation.pointee.needsBatchEnd, !awaitsRestart else { return life.requestEnd(.shutdown) }
         // Only the mailbox loop can call `batchEnded`.
         putInFront(
@@ -208,14 +213,10 @@ extension ActorCell {
 
     /// Called when the handler and the children of an ending incarnation are gone.
     func endStop(_ sideTable: CellSideTable, _ reason: ExitReason) {
-        sideTable.ending.hasEndedStop = true
-        sideTable.stop.limit.cancelCheck(of: self)
-        if sideTable.stop.isOverdue { reportOverdueHandler(reason) }
+        sideTable.ending.step = .hook
+        cancelCheck()
+        if sideTable.stop.state == .overdue { reportOverdueHandler(reason) }
         settleRequest(after: reason)
-        // Failed starts add up.
-        let isLimited = !sideTable.stop.requests.isEmpty || sideTable.stop.limit.isEarly
-        let handler = isLimited ? sideTable.stop.limit.handler : nil
-        sideTable.stop.limit = StopLimit(handler: handler, isEarly: sideTable.stop.limit.isEarly)
     }
 
     /// Decides whether an incarnation that ends before the turn of `ActorRef.stop` is the one to be stopped.
@@ -224,7 +225,7 @@ extension ActorCell {
     private func settleRequest(after reason: ExitReason) {
         // A closed mailbox has a stop of its own, and may keep mail for the next one.
         guard !incarnation.pointee.isClosed, let sideTable, let request = sideTable.stop.requests.first else { return }
-        var isHopeless = sideTable.stop.isOverdue || onRestart == .discardMailbox
+        var isHopeless = sideTable.stop.state == .overdue || onRestart == .discardMailbox
         if case .killed = reason { isHopeless = true }
         if !isHopeless {
             let ahead = countMessages(before: request)
@@ -237,27 +238,28 @@ extension ActorCell {
     func stopWhileSuspended() {
         if let request = sideTable?.stop.requests.first { settle(request, isInTurn: false) }
         take(life.receiveExit(.shutdown))
-        sideTable?.stop.limit.handler = nil
+        sideTable?.stop.state.handlerReturned()
         resumeRequests()
     }
 
     /// Forgets the stop of the last incarnation.
     func resetStop(_ sideTable: CellSideTable) {
         endsOfMail.subtract(exchange(&sideTable.stop.endsReached, with: 0), ordering: .relaxed)
-        if sideTable.stop.requests.isEmpty, !sideTable.stop.limit.isEarly {
-            sideTable.stop.limit.cancelCheck(of: self)
-            sideTable.stop.limit = StopLimit()
-        }
-        sideTable.stop.skipsResults = false
-        sideTable.stop.isOverdue = false
-        sideTable.ending.hasEndedStop = false
+        if !sideTable.stop.outlastsIncarnation { liftLimit() }
+        sideTable.ending.step = .handler
         sideTable.isDown.store(false, ordering: .relaxed)
         sideTable.wasKilledByProgram.store(false, ordering: .relaxed)
+        updateGroups()
     }
 }
 
 extension UnsafeMutablePointer where Pointee == Incarnation {
-    /// Whether `batchEnded` must run before the runtime attends to an actor whose mailbox is closed.
+    func close() {
+        pointee.isClosed = true
+        pointee.needsAttention = true
+    }
+
+    /// Whether `batchEnded` may run before the runtime attends to the actor.
     @usableFromInline @inline(never)
     func mayEndLastBatch() -> Bool {
         call { cell in

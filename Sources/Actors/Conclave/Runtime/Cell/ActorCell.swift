@@ -50,7 +50,7 @@ final class ActorCell: @unchecked Sendable {
     let hasWaits = Atomic<Bool>(false)
     /// The parent has been notified that it need not wait for this actor any longer.
     @exclusivity(unchecked) var isGone = false
-    /// The stops behind which mail is refused, until the incarnation that reaches one is over.
+    /// The stops behind which mail is refused, until the incarnation that reaches one is over, and `FailedTree.bit`.
     /// Relaxed: a sender reads it under the lock that orders its message with such a stop.
     let endsOfMail = Atomic<UInt16>(0)
     /// Not retained, to avoid contention on the system's reference count. Each actor retains its parent, and the root
@@ -105,7 +105,7 @@ final class ActorCell: @unchecked Sendable {
         borrowsTaskThreads = Atomic(
             standby == .none && system._withUnsafeGuaranteedRef { $0.lendsTaskThreads(to: options) }
         )
-        let stopsAsUsual = options.shutdown == nil && options.onStop == .finishHandler && !options.stopsAfterMail
+        let stopsAsUsual = options.shutdown == nil && options.onStop == .finishHandler
         let isUsual = stopsAsUsual && options.startTimeout == nil && options.onFailure == nil
         let origin = thread.pointee.nextOrigin
         if origin != .parent { thread.pointee.nextOrigin = .parent }
@@ -190,16 +190,8 @@ final class ActorCell: @unchecked Sendable {
 
     var onStop: OnStop { extendedOptions?.onStop ?? .finishHandler }
 
-    var finishesHandler: Bool { onStop == .finishHandler }
-
-    /// Whether the actor receives its waiting mail when its parent stops it.
-    var finishesMail: Bool {
-        // Relaxed: the system's flag is set before the mail that starts the shutdown is posted.
-        finishesHandler || stopsAfterMail
-            || owningSystem._withUnsafeGuaranteedRef { $0.stopsAfterMail.load(ordering: .relaxed) }
-    }
-
-    var stopsAfterMail: Bool { extendedOptions?.stopsAfterMail ?? false }
+    /// Whether a stop lets the actor finish its handler, its mail and its results.
+    var finishesMail: Bool { onStop == .finishHandler }
 
     var startTimeout: Duration? { extendedOptions?.startTimeout }
 

@@ -1,61 +1,65 @@
-// The time limit of a stop, for an actor that must go on receiving until its parent orders that stop.
-
 internal import Synchronization
 
 extension ActorHandle {
-    /// Whether a stop lets the actor receive its waiting messages.
-    package var finishesMail: Bool { cell.resolved.finishesMail && cell.resolved.shutdown != .brutalKill }
-
-    /// Gives each handler of a local actor its `shutdown` time. One that exceeds it ends the actor for good.
+    /// Gives each handler of a local actor its `shutdown` time, although it goes on receiving, and also after a
+    /// restart. One that exceeds it ends the actor for good. A further call replaces this one.
     ///
-    /// Call this regularly, because a restart ends the checks.
-    ///
-    /// - Parameter others: if the actor has an open ask to one of them, its time begins again.
+    /// - Parameter others: while the actor has an open ask to one of them, its time does not count.
     package func limitHandlers(exceptWhileAsking others: [ActorHandle]) {
-        let cell = cell.resolved
-        guard cell.handlerLimit != .max else { return }
-        // Only code that holds its thread leaves the mail unread, and only an asynchronous handler can be cancelled.
-        let unread = TimerCallback { _ in
-            if cell.isAsynchronous { cell.hurry(until: cell.now) } else { cell.orderEnd(isFinal: true, kills: true) }
-        }
-        let time = max(cell.handlerLimit, CodeDeadline.graceNanoseconds)
-        cell.system.timers.add(unread, deadline: cell.now.addingWithoutOverflow(time))
-        cell.header.post(.limit(unread: unread, exceptWhileAsking: others))
+        if cell.resolved.handlerLimit != .max { EarlyLimit(cell.resolved, others).post(isFirst: true) }
     }
 
-    /// Undoes `limitHandlers` for an actor that has restarted.
-    package func liftLimit() { cell.resolved.header.post(.liftLimit) }
+    package func liftLimit() { postSystemMail { [cell = cell.resolved] in cell.endEarlyLimit() } }
 }
 
-// The caller of these methods has the scheduling right.
+/// Looks at an actor again and again: see `ActorHandle.limitHandlers`.
+final class EarlyLimit: TimerEntry, @unchecked Sendable {
+    // SAFETY: constant.
+    private let cell: ActorCell
+    private let others: [ActorHandle]
+
+    fileprivate init(_ cell: ActorCell, _ others: [ActorHandle]) {
+        self.cell = cell
+        self.others = others
+    }
+
+    override func fire() { post(isFirst: false) }
+
+    fileprivate func post(isFirst: Bool) {
+        // Only code that holds its thread leaves the mail unread, and only an asynchronous handler can be cancelled.
+        let unread = TimerCallback { [cell] _ in
+            if cell.isAsynchronous { cell.hurry(until: cell.now) } else { cell.orderEnd(isFinal: true, kills: true) }
+        }
+        let (timers, time) = (cell.system.timers, max(cell.handlerLimit, CodeDeadline.graceNanoseconds))
+        timers.add(unread, deadline: cell.now.addingWithoutOverflow(time))
+        ActorHandle(cell).postSystemMail { [self] in
+            timers.cancel(unread)
+            if cell.life.phase != .terminated, isFirst || cell.sideTable?.stop.earlyLimit === self { look(timers) }
+        }
+    }
+
+    private func look(_ timers: TimerService) {
+        let (sideTable, now) = (cell.ensureSideTable(), cell.now)
+        if let earlier = exchange(&sideTable.stop.earlyLimit, with: self) { timers.cancel(earlier) }
+        timers.add(self, deadline: now + min(max(cell.handlerLimit / 10, 1_000_000), 100_000_000))
+        // A cancelled handler may never return.
+        if cell.life.phase == .ending, sideTable.ending.step != .suspendedHook {
+            cell.startEndTimer(now.addingWithoutOverflow(cell.handlerLimit))
+        }
+        // Relaxed: a later look sees an ask that has just begun.
+        let awaited = sideTable.handlerExecutor?.awaited.load(ordering: .relaxed)
+        let isAsking = others.contains { other in
+            awaited == UInt(bitPattern: other.cell.header) || sideTable.asks.all.contains { $0.asked === other.cell }
+        }
+        if isAsking { sideTable.stop.state.renew(at: now, allowance: cell.handlerLimit) }
+        cell.limitHandlers(since: now)
+    }
+}
+
 extension ActorCell {
-    func limitEarly(exceptWhileAsking others: [ActorHandle]) {
-        guard life.phase != .terminated else { return }
-        let sideTable = ensureSideTable()
-        let deadline = now.addingWithoutOverflow(handlerLimit)
-        guard life.phase != .ending else {
-            // A cancelled handler may never return.
-            if !sideTable.ending.hasBegunStopping { startEndTimer(deadline) }
-            return
-        }
-        sideTable.stop.limit.isEarly = true
-        if others.contains(where: { isAsking($0.cell, sideTable) }) {
-            sideTable.stop.limit.handler = nil
-            sideTable.stop.limit.began = now
-            sideTable.stop.limit.results?.end = deadline
-        }
-        limitHandlers(since: now)
-    }
-
-    func liftEarlyLimit() {
-        guard let sideTable, sideTable.stop.limit.isEarly, !isFinishing else { return }
-        sideTable.stop.limit.cancelCheck(of: self)
-        sideTable.stop.limit = StopLimit()
-    }
-
-    private func isAsking(_ other: ActorCell, _ sideTable: CellSideTable) -> Bool {
-        // Relaxed: a later call sees an ask that has just begun.
-        sideTable.handlerExecutor?.awaited.load(ordering: .relaxed) == UInt(bitPattern: other.header)
-            || sideTable.asks.all.contains { $0.asked === other }
+    func endEarlyLimit() {
+        guard let limit = sideTable?.stop.earlyLimit.take() else { return }
+        system.timers.cancel(limit)
+        if !isFinishing, life.phase != .ending { liftLimit() }
     }
 }

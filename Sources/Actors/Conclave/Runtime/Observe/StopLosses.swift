@@ -18,7 +18,10 @@ extension ActorSystem {
 
 // The caller of these methods has the scheduling right.
 extension ActorCell {
-    private var lineage: some Sequence<ActorCell> { sequence(first: self, next: \.parent) }
+    /// This actor and its ancestors. Any thread may use it, and `isOfProgram`.
+    var lineage: some Sequence<ActorCell> { sequence(first: self, next: \.parent) }
+
+    var isOfProgram: Bool { lineage.first { $0.markedOrigin != .parent }?.markedOrigin != .library }
 
     /// Whether `ActorRef.kill` or the option `brutalKill`, of this actor or of an ancestor, has ended it.
     var isKilledByChoice: Bool {
@@ -30,27 +33,34 @@ extension ActorCell {
 
     /// The actor ends without `stopping`, or in the middle of it.
     func recordSkippedHook() {
-        guard system.shutdownPlan != nil, !header.pointee.runtime.isSupervisor, !isKilledByChoice,
-            lineage.first(where: { $0.markedOrigin != .parent })?.markedOrigin != .library
-        else { return }
+        guard system.shutdownPlan != nil, !header.pointee.runtime.isSupervisor, !isKilledByChoice, isOfProgram else {
+            return
+        }
         // A pool's worker has no hook, and is killed for its job.
         if parent?.endOfQueue != nil { return system.recordLoss(messages: 1, of: path) }
         system.recordLoss(hooks: 1, of: path)
     }
 
     /// The stash returns to the mailbox next, where its messages would look as if they had come after the stop.
-    func recordStashLeft() {
+    func leaveStash() {
+        if let sideTable { sideTable.heir?.keepStash(of: sideTable) }
         guard life.isPastMail, let sideTable, case let count = sideTable.stash.count + sideTable.unstashed.count,
             count > 0, !takesRoutineMessages, !isKilledByChoice
         else { return }
         if system.endReport.isShuttingDown { system.recordLoss(messages: count, of: path) }
     }
 
+    /// The actor has ended without an element that a subscription had buffered at its stop.
+    func recordLostElement() {
+        if case .normal = life.endReason { return }
+        if system.endReport.isShuttingDown, finishesMail, !isKilledByChoice { system.recordLoss(messages: 1, of: path) }
+    }
+
     /// A cancelled handler has thrown, so the shutdown's line counts its message as dropped.
     func recordCancelledMessage() {
         // Relaxed: the caller has the scheduling right.
-        guard sideTable?.stop.isOverdue == true, system.endReport.isShuttingDown, !isStarting.load(ordering: .relaxed),
-            !takesRoutineMessages
+        guard sideTable?.stop.state == .overdue, system.endReport.isShuttingDown,
+            !isStarting.load(ordering: .relaxed), !takesRoutineMessages
         else { return }
         system.endReport.recordDropped(for: path)
     }
@@ -69,7 +79,7 @@ extension ActorCell {
 
     /// No stop has waited for this work: the actor has ended itself, or has begun the work in `stopping`.
     func reportUnfinishedWork(in sideTable: CellSideTable, after reason: ExitReason) {
-        guard reason.isNormal, finishesHandler, !sideTable.stop.skipsResults, !sideTable.stop.isOverdue,
+        guard reason.isNormal, finishesMail, !sideTable.stop.state.skipsResults,
             sideTable.activities.work.all.contains(where: { !$0.isEndless }), !takesRoutineMessages,
             !hasLostClient(reason)
         else { return }

@@ -45,6 +45,9 @@ package struct ActorHandle: Hashable, Sendable {
     /// Whether a stop restarts it.
     package var isPermanent: Bool { cell.resolved.restart == .permanent }
 
+    /// Whether a stop lets the actor receive its waiting messages.
+    package var finishesMail: Bool { cell.resolved.finishesMail && cell.resolved.shutdown != .brutalKill }
+
     /// Kills a local actor. Unlike after `ActorRef.kill`, what it loses counts, so `ActorSystem.run` may throw.
     package func kill() { cell.resolved.kill() }
 
@@ -93,7 +96,23 @@ package struct ActorHandle: Hashable, Sendable {
         cell.resolved.deliver(signal, isLast: isLast && cell.resolved.countEndOfMail())
     }
 
-    /// Calls `body` when a local actor reads its system mail. For tests.
+    /// Calls `body` when a local actor has received the messages that are waiting now, or has ended. It gets the actors
+    /// whose answers the actor then expects, and whether work of `Context.run` is open.
+    package func afterMail(_ body: @escaping @Sendable (_ asked: [ActorHandle], _ hasWork: Bool) -> Void) {
+        let open = Guarded<(asked: [ActorHandle], hasWork: Bool)>(([], false))
+        let marker = MailMarker {
+            let (asked, hasWork) = open.withLock { $0 }
+            body(asked, hasWork)
+        }
+        cell.resolved.deliver { [cell = cell.resolved] _ in
+            let asked = cell.sideTable?.asks.all.map { ActorHandle($0.asked.resolved) } ?? []
+            let hasWork = cell.sideTable?.activities.work.all.contains { !$0.isEndless } == true
+            open.withLock { $0 = (asked, hasWork) }
+            return withExtendedLifetime(marker) { false }
+        }
+    }
+
+    /// Calls `body` when a local actor reads its system mail.
     package func postSystemMail(_ body: @escaping @Sendable () -> Void) { cell.header.post(.call(body)) }
 
     /// Calls `ended` on the thread where the actor ends, after the actor's last send. Returns a closure that cancels.

@@ -24,7 +24,14 @@ package protocol Outlet: AnyObject, Sendable {
 
 /// The ways in which a reference stops its actor.
 package enum StopOrder: UInt8, Sendable {
-    case stop, afterMail, kill
+    case stop = 0
+    case kill = 2
+
+    /// Peers of the last release also send 1, for a stop that cancels no handler.
+    package init?(rawValue: UInt8) {
+        guard rawValue <= 2 else { return nil }
+        self = rawValue == 2 ? .kill : .stop
+    }
 }
 
 /// Makes a cell forward everything to an `Outlet`. Internals/Runtime.md says why it never runs and keeps no mail.

@@ -49,7 +49,11 @@ final class ActorWatch: Watch, @unchecked Sendable {
 
     func releaseMessage() { writer.release() }
 
-    override func deliverDown(_ reason: ExitReason) { if isActive { watcher.deliver(Down(self, reason)) } }
+    override func deliverDown(_ reason: ExitReason) {
+        guard isActive else { return }
+        watcher.recordArrival(isSend: false)
+        watcher.deliver(Down(self, reason))
+    }
 
     /// A `MessageSignal` would cost a second allocation.
     private final class Down: Signal {

@@ -56,14 +56,11 @@ struct DurableFront<Actor: DurableBehavior>: Behavior, Sendable {
                 refused = (message, error)
             }
         } keys: { reply in
-            context.run { [directory, kind] in
-                // Not in `then`, which waits while this actor is paused.
+            // A listing may wait for a majority.
+            context.runUntilStop { [directory, kind] in
                 do { reply(try await directory.keys(of: kind.text, timeout: reply.remainingTime)) } catch {
-                    // Only the end of this actor cancels the work.
                     reply(throwing: error is CancellationError ? ClusterError.stopped : error)
                 }
-            } then: { _ in
-                .nothing
             }
         }
         guard let error = refused?.error else { return }

@@ -31,7 +31,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("shutdownAfterMail runs all blocking actions, and their sends", .proves("agent-7", "stop-8"))
+    @Test("shutdown runs all blocking actions, and their sends", .proves("agent-7", "stop-8"))
     func shutdown() async throws {
         let other = Agent(0, in: system)
         let agent = try Agent([Int](), in: system, name: nil, options: SpawnOptions(shutdown: .infinite))
@@ -41,7 +41,7 @@ import Testing
                 other.send { $0 += 1 }
             }
         }
-        await system.shutdownAfterMail()
+        await system.shutdown()
         #expect(agent.snapshot == Array(0..<100))
         #expect(other.snapshot == 100)
     }
@@ -55,7 +55,7 @@ import Testing
         #expect(await !agent.settled())
         let actor = await system.snapshot(patience: .seconds(45))["/agent"]
         #expect(actor?.description == "/agent  suspended, mailbox 50, failed: Planned()")
-        await system.shutdownAfterMail(within: nil)
+        await system.shutdown(within: nil)
         #expect(system.deadLetterCount == 50)
     }
 

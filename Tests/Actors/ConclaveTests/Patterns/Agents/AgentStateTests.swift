@@ -134,7 +134,7 @@ import Testing
         agent.send { _ in throw Planned() }
         agent.send { $0 += "c" }
         if await !agent.settled() { try await agent.restart(with: "") }
-        await system.shutdownAfterMail()
+        await system.shutdown()
         #expect(await all.reduce([]) { $0 + ["\($1.old)>\($1.new)"] } == [">a", "a>ab", "ab>", ">c"])
         #expect(await latest.reduce("") { $0 + $1.new } == "c")
         #expect(latest.droppedCount == 3)

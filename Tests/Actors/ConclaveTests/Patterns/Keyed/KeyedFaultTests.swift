@@ -111,7 +111,7 @@ import Testing
         for _ in 0..<11 { world.advance(by: .seconds(1)) }
         #expect(journal.entries == ["mail", "saving"])
         actors.send(0, to: 0)
-        actors.stopAfterMail()
+        actors.stop()
         for _ in 0..<6 { world.advance(by: .seconds(1)) }
         #expect(journal.entries == ["mail", "saving", "mail", "saving"])
         #expect(world.system.deadLetterCount == 0)

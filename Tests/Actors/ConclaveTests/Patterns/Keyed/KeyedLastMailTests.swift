@@ -66,7 +66,7 @@ import Testing
             handled.up()
         }
         for key in 0..<200 { actors.send(.act(work), to: key) }
-        actors.stopAfterMail()
+        actors.stop()
         for _ in 0..<100 { world.advance(by: .milliseconds(10)) }
         var running = 0
         var most = 0
@@ -84,7 +84,7 @@ import Testing
         let results = Journal<String>()
         actors.send(.act { _ in results.note(await askFailure { try await actors.ask(1) { .count($0) } }) }, to: 0)
         world.settle()
-        actors.stopAfterMail()
+        actors.stop()
         world.settle()
         world.advance(by: .milliseconds(100))
         #expect(results.entries == ["answered: 1"])
@@ -136,7 +136,7 @@ import Testing
         }
         actors.send(again(), to: 0)
         actors.send(.note("mail"), to: 0)
-        actors.stopAfterMail()
+        actors.stop()
         world.settle()
         #expect(journal.entries == ["mail"])
         #expect(world.system.deadLetterCount == 1)
@@ -151,7 +151,7 @@ import Testing
             }
         }
         actors.send(.act { _ in }, to: 0)
-        actors.stopAfterMail()
+        actors.stop()
         world.settle()
         #expect(journal.entries == ["start"])
         await world.shutdown()
@@ -212,7 +212,7 @@ import Testing
             KeyedActors(idleTime: .seconds(600)) { (_: Int) in Sleeper(journal: journal) }
         }
         for number in 0..<3 { actors.send(number, to: 0) }
-        actors.stopAfterMail()
+        actors.stop()
         for _ in 0..<30 { world.advance(by: .seconds(1)) }
         #expect(journal.entries == ["mail"])
         #expect(world.system.deadLetterCount == 2)

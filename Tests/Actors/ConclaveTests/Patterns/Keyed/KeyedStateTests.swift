@@ -88,13 +88,13 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("shutdownAfterMail lets keyed actors that have not started receive their mail")
+    @Test("shutdown lets keyed actors that have not started receive their mail")
     func unstartedAtShutdown() async throws {
         let actors = try puppets(limit: 1)
         for key in 0..<3 { actors.send(.note("mail"), to: key) }
         world.scheduler.step()
         world.scheduler.release()
-        await world.system.shutdownAfterMail()
+        await world.system.shutdown()
         #expect(journal.entries.count { $0 == "mail" } == 3)
     }
 

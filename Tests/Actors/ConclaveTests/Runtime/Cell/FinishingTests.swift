@@ -369,11 +369,11 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("stopAfterMail cancels no handler", .proves("stop-8"))
+    @Test("without a shutdown time, a stop cancels no handler", .proves("stop-8"))
     func unlimited() async throws {
-        let actor = try world.system.spawn { Sleeper(journal: journal) }
+        let actor = try world.system.spawn(options: SpawnOptions(shutdown: .infinite)) { Sleeper(journal: journal) }
         actor.send(8)
-        actor.stopAfterMail()
+        actor.stop()
         run(seconds: 8)
         #expect(journal.entries == ["slept 8", "shutdown"])
         await world.shutdown()

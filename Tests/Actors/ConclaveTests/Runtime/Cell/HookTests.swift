@@ -95,11 +95,11 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("stopAfterMail in started does not overtake the waiting messages")
-    func stopAfterMailInStarted() async throws {
+    @Test("stop in started does not overtake the waiting messages")
+    func stopInStarted() async throws {
         let load: Cart.Act = { context in
             try await context.sleep(for: .seconds(1))
-            context.myself.stopAfterMail()
+            context.myself.stop()
         }
         try world.system.spawn { Cart(journal: journal, load: load, save: { _ in }) }.send("add")
         world.advance(by: .seconds(1))

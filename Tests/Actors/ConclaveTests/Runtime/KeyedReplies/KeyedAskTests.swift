@@ -170,7 +170,7 @@ import Testing
     @Test("sendWhenRoom fails for keyed actors that are finishing their mail")
     func sendBehindStop() async throws {
         let keyed = try spawn()
-        keyed.stopAfterMail()
+        keyed.stop()
         await #expect(throws: SendError.self) { try await keyed.sendWhenRoom(.to(0, .run {})) }
         await world.shutdown()
     }

@@ -11,7 +11,7 @@ import Testing
     func failedFlush() async throws {
         let actor = try world.system.spawn(options: .transient) { Puppet(batchEnding: { _ in throw Planned() }) }
         actor.send(.note("last"))
-        actor.stopAfterMail()
+        actor.stop()
         world.settle()
         #expect(world.system.counts.restarts == 0 && world.system.counts.failures == 1)
         await world.shutdown()

@@ -101,11 +101,9 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a handler that may finish is not cancelled while it computes", .proves("shape-6"), arguments: [true, false])
-    func finishes(afterMail: Bool) async throws {
-        var options = SpawnOptions(shutdown: .infinite, onStop: afterMail ? .cancelHandler : .finishHandler)
-        options.stopsAfterMail = afterMail
-        let actor = try system.spawn(options: options) { AsyncPuppet() }
+    @Test("a handler that may finish is not cancelled while it computes", .proves("shape-6"))
+    func finishes() async throws {
+        let actor = try system.spawn(options: SpawnOptions(shutdown: .infinite)) { AsyncPuppet() }
         actor.act { _ in
             system.stop(actor)
             try compute(seconds: 0.2)

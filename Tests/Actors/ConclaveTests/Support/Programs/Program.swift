@@ -41,10 +41,10 @@ struct Program: Sendable {
     }
 
     enum Way {
-        case send, offer, sendWhenRoom, ask, askBriefly, stop, stopAfterMail, kill
+        case send, offer, sendWhenRoom, ask, askBriefly, stop, kill
 
         static let messages: [Way] = [.send, .send, .offer, .sendWhenRoom, .ask, .ask, .askBriefly]
-        static let stops: [Way] = [.stop, .stopAfterMail, .kill]
+        static let stops: [Way] = [.stop, .stop, .kill]
     }
 
     /// What the receiver does. If it cannot await, it holds its mailbox or blocks instead.
@@ -53,7 +53,6 @@ struct Program: Sendable {
     let seed: UInt64
     let isSimulated: Bool
     let carriesValues: Bool
-    let finishesMail: Bool
     let strategy: SupervisionStrategy
     let backlog: (member: Int, count: Int)
     var members: [Member]
@@ -67,7 +66,6 @@ struct Program: Sendable {
         self.seed = seed
         self.isSimulated = isSimulated
         carriesValues = random.pick([false, true])
-        finishesMail = random.pick([false, true])
         strategy = random.pick([.oneForOne, .oneForOne, .oneForOne, .oneForAll, .restForOne])
         members = (0...random.below(3)).map { _ in Self.makeMember(&random) }
         backlog = (random.below(members.count), 1 + random.below(12))
@@ -94,7 +92,6 @@ struct Program: Sendable {
         member.options.onRestart = random.pick([.keepMailbox, .keepMailbox, .discardMailbox])
         member.options.onStop = random.pick([.cancelHandler, .finishHandler, .finishHandler])
         member.options.runsOn = random.pick([.workers, .workers, .workers, .ownThread])
-        member.options.stopsAfterMail = random.below(4) == 0
         member.options.borrowsTaskThreads = random.below(4) == 0
         let overflow: Mailbox.Overflow = random.pick([.rejectNewest, .dropNewest, .dropOldest, .suspendSender, .fail])
         if random.below(2) == 0 { member.options.mailbox = .bounded(1 + random.below(6), overflow: overflow) }
@@ -145,8 +142,7 @@ extension Program {
     /// Whether the shutdown lets the member receive the mail that waits.
     func finishesMail(of index: Int) -> Bool {
         let member = members[index]
-        if finishesMail || member.kind == .pool { return true }
-        return member.options.onStop == .finishHandler || member.options.stopsAfterMail
+        return member.kind == .pool || member.options.onStop == .finishHandler
     }
 
     /// What one fault does to each member.
@@ -185,7 +181,6 @@ extension Program: CustomStringConvertible {
             var facts: [Any] = [options.restart, options.onRestart, options.onStop, options.runsOn]
             if let limit = member.limit { facts.append("mailbox \(limit.capacity) \(limit.overflow)") }
             if options.backoff != nil { facts.append("backoff") }
-            if options.stopsAfterMail { facts.append("stopsAfterMail") }
             if options.borrowsTaskThreads == true { facts.append("borrowsTaskThreads") }
             for link in member.links { facts.append("links to m\(link)") }
             lines.append("m\(index) = \(member.kind): \(facts.map { "\($0)" }.joined(separator: ", "))")
@@ -202,9 +197,7 @@ extension Program: CustomStringConvertible {
             )
         }
         if let hungChild { lines.append("\(hungChild)") }
-        lines.append(
-            "\(backlog.count) messages wait for m\(backlog.member); shutdown\(finishesMail ? "AfterMail" : "")"
-        )
+        lines.append("\(backlog.count) messages wait for m\(backlog.member)")
         return lines.joined(separator: "\n    ")
     }
 }

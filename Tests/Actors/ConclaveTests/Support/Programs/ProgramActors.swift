@@ -137,7 +137,7 @@ extension Program {
         var cell: ActorCell? { actor.cell }
 
         func stop(_ way: Way) {
-            if way == .kill { actor.kill() } else if way == .stop { actor.stop() } else { actor.stopAfterMail() }
+            if way == .kill { actor.kill() } else { actor.stop() }
         }
 
         func perform(_ letter: Letter) {

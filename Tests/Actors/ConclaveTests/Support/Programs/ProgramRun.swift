@@ -41,7 +41,7 @@ struct ProgramRun: Sendable {
             let member = program.backlog.member
             if fates[member] != .ends { expected = await makeBacklog(targets[member], from: sender) }
         }
-        async let shutdown: Void = program.finishesMail ? system.shutdownAfterMail() : system.shutdown()
+        async let shutdown: Void = system.shutdown()
         await Task.yield()
         scene.gate.send(.open)
         scene.threadGate.signal()

@@ -6,11 +6,11 @@ import ConclaveTestSupport
 /// It has a system of its own, so that each reported loss is known to be this actor's.
 struct StopProgram: Sendable {
     enum Way: CaseIterable {
-        case stop, stopAfterMail, kill, stopByParent, stopOfParent, shutdown, stopThenShutdown
+        case stop, kill, stopByParent, stopOfParent, shutdown, stopThenShutdown
 
         var beginsShutdown: Bool { self == .shutdown || self == .stopThenShutdown }
         /// The stop has its place in the mailbox when the call returns.
-        var usesReference: Bool { self == .stop || self == .stopAfterMail || self == .stopThenShutdown }
+        var usesReference: Bool { self == .stop || self == .stopThenShutdown }
     }
 
     enum Job {
@@ -63,8 +63,7 @@ struct StopProgram: Sendable {
         before = jobs.indices.map { makeLetter($0, jobs[$0], &random) }
         guard way.usesReference else { return }
         behind = (0..<random.below(4)).map { makeLetter(jobs.count + $0, random.pick(Self.sound), &random) }
-        // With `cancelHandler`, a plain `stop` would overtake `stopAfterMail`.
-        stopsTwice = random.below(4) == 0 && (finishesResults || options.stopsAfterMail)
+        stopsTwice = random.below(4) == 0 && finishesResults
     }
 
     private static let sound: [Job] = [.nothing, .wait, .wait, .ask, .askTwice, .run, .stash]
@@ -75,7 +74,6 @@ struct StopProgram: Sendable {
         if random.below(5) == 0 { options.onStop = .cancelHandler }
         if random.below(6) == 0 { options.runsOn = .ownThread }
         if random.below(6) == 0 { options.backoff = RestartBackoff(.milliseconds(1), upTo: .milliseconds(1)) }
-        options.stopsAfterMail = random.below(8) == 0
         // Large enough for all letters. `Program` has the overflows.
         if random.below(2) == 0 { options.mailbox = .bounded(16, overflow: random.pick([.fail, .suspendSender])) }
     }
@@ -83,8 +81,7 @@ struct StopProgram: Sendable {
     private func chooseJobs(_ random: inout TestRandom) -> [Job] {
         var jobs = (0..<random.below(9)).map { _ in random.pick(Self.sound) }
         var faults: [Job] = [.fail, .stashForever]
-        if options.shutdown != nil { faults.append(.runForever) }
-        if options.shutdown != nil, limitsHandlers { faults.append(.waitForever) }
+        if options.shutdown != nil { faults += [.runForever, .waitForever] }
         let hasFault = random.below(3) == 0
         if hasFault { jobs.insert(random.pick(faults), at: random.below(jobs.count + 1)) }
         // A loss before the shutdown would not count for `run`.
@@ -100,12 +97,9 @@ struct StopProgram: Sendable {
 
     var letters: [Letter] { before + behind }
     var finishesResults: Bool { options.onStop == .finishHandler }
-    var finishesMail: Bool { finishesResults || options.stopsAfterMail || way == .stopAfterMail }
     /// The actor cannot have reached the stop before all letters are sent.
     var waitsForStop: Bool { before.first?.job == .waitForStop }
     var restartsAfterStop: Bool { way.usesReference && options.restart == .permanent }
-
-    private var limitsHandlers: Bool { way != .stopAfterMail && !(way.usesReference && options.stopsAfterMail) }
 
     func has(_ job: Job) -> Bool { before.contains { $0.job == job } }
 }
@@ -116,7 +110,6 @@ extension StopProgram: CustomStringConvertible {
         if options.shutdown != nil { facts.append("short shutdown time") }
         if case .bounded(_, let overflow) = options.mailbox { facts.append("mailbox \(overflow)") }
         if options.backoff != nil { facts.append("backoff") }
-        if options.stopsAfterMail { facts.append("stopsAfterMail") }
         if startsSlowly { facts.append("starts slowly") }
         if subscribes { facts.append("subscribes") }
         func list(_ letters: [Letter]) -> String {

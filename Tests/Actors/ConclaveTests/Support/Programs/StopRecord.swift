@@ -56,7 +56,7 @@ final class StopRecord: Sendable {
 
     /// Nothing fails, is killed or is overdue, and the options let the actor finish its mail.
     var isOrderly: Bool {
-        guard program.finishesMail, program.way != .kill, !program.has(.fail), !program.has(.waitForever) else {
+        guard program.finishesResults, program.way != .kill, !program.has(.fail), !program.has(.waitForever) else {
             return false
         }
         return !isLate
@@ -111,10 +111,8 @@ final class StopRecord: Sendable {
         guard let end = log.firstIndex(of: .stopping) else { return check(false, "`stopping` has not run") }
         let life = log[..<end]
         for letter in program.before where letter.job != .stashForever {
-            let isPromised = program.finishesResults || letter.job != .stash
-            check(life.contains(.received(letter.number)) || !isPromised, "letter \(letter.number) was not received")
-            let hasResult = [.ask, .askTwice, .run, .stash].contains(letter.job)
-            if letter.job == .runForever || hasResult && !program.finishesResults { continue }
+            check(life.contains(.received(letter.number)), "letter \(letter.number) was not received")
+            if letter.job == .runForever { continue }
             check(life.contains(.finished(letter.number)), "the work of letter \(letter.number) was not finished")
         }
         let lastWork = life.lastIndex {

@@ -32,7 +32,6 @@ struct StopRun: Sendable {
         if program.pause > .zero { await sleep(program.pause) }
         switch program.way {
         case .stop, .stopThenShutdown: worker.stop()
-        case .stopAfterMail: worker.stopAfterMail()
         case .kill: worker.kill()
         case .stopByParent: parent.send(.stop(worker))
         case .stopOfParent: parent.stop()

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Stops that finish the mail, and what the log says about those that do not.
-@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct StopAfterMailTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct LastMailTests {
     /// Writes its rows at the end of a batch.
     private struct Store: Behavior {
         let written: Journal<Int>
@@ -42,21 +42,15 @@ import Testing
         world.system.onEvent { [ends] in if case .actorStopped(_, let reason) = $0 { ends.note("\(reason)") } }
     }
 
-    private func finishing(_ options: SpawnOptions = SpawnOptions()) -> SpawnOptions {
-        var options = options
-        options.stopsAfterMail = true
-        return options
-    }
-
     @Test(
-        "stopAfterMail lets earlier messages be received and flushed, but no later ones",
+        "stop lets earlier messages be received and flushed, but no later ones",
         .proves("stop-8"),
         arguments: [Mailbox.unbounded, .bounded(9, overflow: .rejectNewest)]
     )
     func stop(mailbox: Mailbox) async throws {
         let store = try world.system.spawn(options: SpawnOptions(mailbox: mailbox)) { Store(written: written) }
         for row in 1...3 { store.send(row) }
-        store.stopAfterMail()
+        store.stop()
         store.send(4)
         world.settle()
         #expect(written.entries == [1, 2, 3])
@@ -65,9 +59,9 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("with stopsAfterMail, any stop lets an actor finish its mail", .proves("stop-8"), arguments: [false, true])
+    @Test("any stop lets an actor finish its mail", .proves("stop-8"), arguments: [false, true])
     func option(byParent: Bool) async throws {
-        let store = try world.system.spawn(options: finishing()) { SlowStore(store: Store(written: written)) }
+        let store = try world.system.spawn { SlowStore(store: Store(written: written)) }
         for row in 1...3 { store.send(row) }
         world.settle()
         if byParent { world.system.stop(store) } else { store.stop() }
@@ -95,10 +89,10 @@ import Testing
         arguments: [false, true]
     )
     func waitingSenders(byParent: Bool) async throws {
-        let options = finishing(SpawnOptions(mailbox: .bounded(1, overflow: .suspendSender)))
+        let options = SpawnOptions(mailbox: .bounded(1, overflow: .suspendSender))
         let store = try world.system.spawn(options: options) { SlowStore(store: Store(written: written)) }
         for row in 1...3 { try sendWhenRoom(row, to: store) }
-        if byParent { world.system.stop(store) } else { store.stopAfterMail() }
+        if byParent { world.system.stop(store) } else { store.stop() }
         world.advance(by: .seconds(1))
         world.advance(by: .seconds(1))
         try sendWhenRoom(4, to: store)
@@ -112,19 +106,19 @@ import Testing
     func restartBeforeEnd() async throws {
         let store = try world.system.spawn(options: .transient) { SlowStore(store: Store(written: written)) }
         for row in [-1, 2] { store.send(row) }
-        store.stopAfterMail()
+        store.stop()
         world.settle()
         world.advance(by: .seconds(1))
         await #expect(throws: SendError.self) { try await store.sendWhenRoom(3) }
         await world.shutdown(takingUpTo: .seconds(1))
     }
 
-    @Test("a permanent actor keeps what sendWhenRoom sends after stopAfterMail", .proves("stop-9"))
+    @Test("a permanent actor keeps what sendWhenRoom sends after stop", .proves("stop-9"))
     func permanent() async throws {
         let options = SpawnOptions(restart: .permanent, mailbox: .bounded(4, overflow: .suspendSender))
         let store = try world.system.spawn(options: options) { SlowStore(store: Store(written: written)) }
         try sendWhenRoom(1, to: store)
-        store.stopAfterMail()
+        store.stop()
         try sendWhenRoom(2, to: store)
         for _ in 1...2 { world.advance(by: .seconds(1)) }
         #expect(written.entries == [1, 2])
@@ -148,7 +142,7 @@ import Testing
 
     @Test("the shutdown timeout limits each handler, and not their sum", .proves("stop-8"))
     func timeout() async throws {
-        let options = finishing(SpawnOptions(shutdown: .timeout(.milliseconds(2_500))))
+        let options = SpawnOptions(shutdown: .timeout(.milliseconds(2_500)))
         let store = try world.system.spawn("store", options: options) { SlowStore(store: Store(written: written)) }
         for row in 1...9 { store.send(row) }
         world.system.stop(store)
@@ -161,7 +155,7 @@ import Testing
 
     @Test("an actor that fails while its parent waits for its mail is not restarted", .proves("stop-8"))
     func failure() async throws {
-        let store = try world.system.spawn(options: finishing(.permanent)) { Store(written: written) }
+        let store = try world.system.spawn(options: .permanent) { Store(written: written) }
         for row in [-1, 2] { store.send(row) }
         world.system.stop(store)
         world.settle()
@@ -169,13 +163,13 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("shutdownAfterMail delivers what later actors send while they stop", .proves("stop-8"))
+    @Test("shutdown delivers what later actors send while they stop", .proves("stop-8"))
     func shutdown() async throws {
         let store = try world.system.spawn { Store(written: written) }
         // More than one batch, so that a plain shutdown would drop some.
         try world.system.spawn { Puppet(stopping: { _, _ in for row in 0..<20_000 { store.send(row) } }) }
         world.scheduler.release()
-        await world.system.shutdownAfterMail()
+        await world.system.shutdown()
         #expect(written.count == 20_000)
         #expect(lines.entries == [])
     }

@@ -13,14 +13,20 @@ final class Subscriber: Sendable {
         let cell: ActorCell?
         let id: ObjectIdentifier
         let prepare: Prepare
+        /// Keeps the actor that has subscribed, so that it is not released under the topic's lock.
+        let origin: SubscriptionIndex.Origin
     }
 
     let actor: Actor?
     /// Ends a sequence.
     let finish: (@Sendable () -> Void)?
     let deliver: Deliver
+    /// It only counts what an actor misses: see `MissedEvents.swift`.
+    let isTrace: Bool
 
-    init(actor: Actor? = nil, finish: (@Sendable () -> Void)? = nil, deliver: @escaping Deliver) {
+    init(actor: Actor? = nil, finish: (@Sendable () -> Void)? = nil, isTrace: Bool = false, deliver: @escaping Deliver)
+    {
+        self.isTrace = isTrace
         self.actor = actor
         self.finish = finish
         self.deliver = deliver

@@ -1,3 +1,5 @@
+internal import Synchronization
+
 /// How a topic or a group reaches a reference, and learns of its end.
 ///
 /// Not generic, so that a delivery looks up no metadata. The callers know the type of the reference's messages.
@@ -9,6 +11,8 @@ final class Membership: Sendable {
     /// Calls `ended` when the membership is over. The owner begins it.
     let watch: Watch
     private let record: KeyRecord?
+    /// See `GroupSeats`. Changed under the lock of its group. Relaxed: a broadcast may race with a stop anyway.
+    let isResting = Atomic(false)
 
     /// If `actor` is the actor of a key, or a mapping that it has made of itself, the membership belongs to that key.
     init<Message>(_ actor: ActorRef<Message>, ended: @escaping @Sendable () -> Void) {
@@ -41,6 +45,19 @@ final class Membership: Sendable {
 
     /// The actor that would get a message now, or one that has ended.
     var receiver: ActorCell { record?.runningActor ?? actor.resolved }
+
+    /// Nil for an actor of another server, which announces when it rests.
+    var seats: GroupSeats? { watch.target.resolved.proxy == nil ? GroupSeats.of(watch.target.resolved) : nil }
+
+    /// Whether the calling code finds it in its group.
+    var isPresent: Bool { !isResting.load(ordering: .relaxed) || seats?.admitsCaller == true }
+
+    /// Like `isPresent`, for a broadcast.
+    func takesBroadcast() -> Bool {
+        if isPresent { return true }
+        watch.target.resolved.recordMissedEvent()
+        return false
+    }
 
     @inlinable @inline(__always)
     func send<Message>(_ message: consuming sending Message) {
