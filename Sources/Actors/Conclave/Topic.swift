@@ -16,7 +16,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     private let lock = SpinLock()
     @exclusivity(unchecked) private var entries = OrderedEntries<Subscriber>()
     private var index = SubscriptionIndex()
-    private var traceCount = 0
+    private let missed = MissedEvents()
     /// How many subscriptions belong to no known key. Two of those may lead to the same key.
     @exclusivity(unchecked) private var unownedCount = 0
     private var isFinished = false
@@ -35,6 +35,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
 
     /// Delivers `event` to all current subscribers.
     public func publish(_ event: Event) {
+        defer { recordIfMissed(event) }
         guard hasSubscribers, !ThreadState.current.isDiscarding else { return }
         let (current, mayOverlap) = snapshot
         withUnsafePointer(to: event) { event in
@@ -55,7 +56,13 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     /// It follows the rules of `Group.broadcastWhenRoom`. It does not wait for a task that iterates over `events`.
     nonisolated(nonsending) public func publishWhenRoom(_ event: Event) async throws {
         let (current, mayOverlap) = snapshot
+        recordIfMissed(event)
         try await Delivery.sendWhenRoom(withUnsafePointer(to: event) { current.prepare($0, mayOverlap: mayOverlap) })
+    }
+
+    @inline(__always)
+    private func recordIfMissed(_ event: Event) {
+        if !missed.isEmpty { withUnsafePointer(to: event) { missed.record($0) } }
     }
 
     private var snapshot: (subscribers: OrderedEntries<Subscriber>.All, mayOverlap: Bool) {
@@ -63,7 +70,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     }
 
     /// The number of subscribed actors, sequences and handlers.
-    public var subscriberCount: Int { lock.withLock { entries.count - traceCount } }
+    public var subscriberCount: Int { lock.withLock { entries.count } }
 
     /// Acquiring: pairs with the releasing stores of the count.
     var hasSubscribers: Bool { subscribers.load(ordering: .acquiring) > 0 }
@@ -127,14 +134,8 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
             if let cell { index.remove(id, of: cell) }
             return []
         }
-        guard let ended, case let actor = ended.watch.target.resolved, actor.leavesTrace else { return }
-        addTrace(of: actor) { [prepare = ended.prepare] in prepare($0, false) != nil }
-    }
-
-    private func addTrace(of actor: ActorCell, isWanted: @escaping @Sendable (UnsafeRawPointer) -> Bool) {
-        let trace = Subscriber(isTrace: true) { event in actor.recordMissedEvent { isWanted(event) } }
-        set(trace, ObjectIdentifier(trace))
-        actor.afterShutdown { [weak self] in self?.set(nil, ObjectIdentifier(trace)) }
+        guard let ended, case let actor = ended.watch.target.resolved, case .shutdown = actor.exitReason else { return }
+        missed.add(actor) { [prepare = ended.prepare] in prepare($0, false) != nil }
     }
 
     /// Ends the actor's subscriptions, though it may still receive events that were already published.
@@ -178,10 +179,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         // Retains `buffer` until the end of the subscription, so that its identity stays unique.
         continuation.onTermination = { [weak self, buffer] termination in
             self?.set(nil, id)
-            guard termination == .cancelled, let reader = buffer.reader, reader.isMailEnding, reader.missesEvents else {
-                return
-            }
-            self?.addTrace(of: reader) { _ in true }
+            if termination == .cancelled, let reader = buffer.reader, reader.isMailEnding { self?.missed.add(reader) }
         }
         // Check after adding the subscriber, because an earlier `finish` could not have ended this sequence.
         if lock.withLock({ isFinished }) { continuation.finish() }
@@ -223,7 +221,6 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         }
         if subscriber?.isUnowned == true { unownedCount += 1 }
         unownedCount -= removed.count { $0?.isUnowned == true }
-        traceCount += (subscriber?.isTrace == true ? 1 : 0) - removed.count { $0?.isTrace == true }
         subscribers.store(entries.count, ordering: .releasing)
         lock.unlock()
         for subscriber in removed { subscriber?.actor?.watch.cancel() }

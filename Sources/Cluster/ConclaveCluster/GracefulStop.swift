@@ -42,6 +42,7 @@ final class GracefulStop: Sendable {
         try? await durable.router.ask(timeout: .never) { .drain(drainLimit, $0) }
         await flushNotices(in: .references)
         await routers.empty(in: .references)
+        await routers.relayAnswers()
         enter(.done)
 
         // 3. The server leaves. It keeps its durable actors for peers that are known to stop, and its vote for all.

@@ -63,6 +63,20 @@ final class RouterFlush: Sendable {
         }
     }
 
+    /// Stays for the answers to the asks that a singleton has left to its successor. No event announces their end.
+    func relayAnswers() async {
+        await forEachRoute { [self] _, route in
+            guard route.passedAskCount > 0 else { return }
+            await limit.wait(
+                in: .references,
+                progress: { UInt64(route.passedAskCount) },
+                isHopeless: { route.passedAskCount == 0 }
+            ) {
+                try? await self.local.system.clock.sleep(for: .never)
+            }
+        }
+    }
+
     func close() {
         for (name, route) in parts.routes.sorted {
             route.close()

@@ -94,6 +94,18 @@ package final class RemoteNode: Sendable {
         directory.peer(server)?.session?.state.withLock { $0.queue.sendersInLanes } ?? []
     }
 
+    /// The number that the next reply gets which travels to `server`.
+    package func nextReplyNumber(to server: NodeID) -> UInt64 {
+        directory.peer(server)?.session?.state.withLock { $0.nextReply } ?? 0
+    }
+
+    /// How many of the replies with these numbers `server` still owes to an asker that waits.
+    package func awaitedReplyCount(from server: NodeID, among numbers: Range<UInt64>) -> Int {
+        directory.peer(server)?.session?.state.withLock { state in
+            state.replies.count { numbers.contains($0.key) && $0.value.isAwaited }
+        } ?? 0
+    }
+
     /// The number of living actors that have an address.
     package var exportCount: Int { directory.exports.count }
 

@@ -220,6 +220,7 @@ import Testing
                 }
                 group.addTask {
                     _ = await begun.first(4)
+                    system.skipCatchUp()
                     await system.shutdown()
                 }
             }

@@ -91,6 +91,18 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("the children of a restarted parent replace the subscriptions that they make", .proves("name-5"))
+    func subscribedByChild() async throws {
+        let auditor = try world.system.spawn { Stage() }
+        let parent = try world.system.spawn(options: .permanent) {
+            Puppet(starting: { try $0.spawn { Stage(starting: { _ in topic.subscribe(auditor) { $0 } }) } })
+        }
+        parent.act { _ in throw Planned() }
+        world.settle()
+        #expect(world.system.counts.restarts == 1 && topic.subscriberCount == 1)
+        await world.shutdown()
+    }
+
     @Test("a restart also replaces the subscription that another actor has made for it", .proves("name-5"))
     func subscribedByHub() async throws {
         let hub = try world.system.spawn { Puppet() }

@@ -52,7 +52,7 @@ import Testing
         #expect(topic.subscriberCount == 0)
     }
 
-    @Test("a second subscription replaces the first, and unsubscribe ends it", .proves("name-5"))
+    @Test("a second subscription adds to the first, and unsubscribe ends both", .proves("name-5"))
     func replace() async throws {
         let world = SteppedWorld()
         let journal = Journal<String>()
@@ -60,12 +60,12 @@ import Testing
         let actor = try world.system.spawn { Noter(name: "", journal: journal) }
         topic.subscribe(actor) { "old \($0)" }
         topic.subscribe(actor) { "new \($0)" }
-        #expect(topic.subscriberCount == 1)
+        #expect(topic.subscriberCount == 2)
         topic.publish(1)
         topic.unsubscribe(actor)
         topic.publish(2)
         world.settle()
-        #expect(journal.entries == ["new 1"])
+        #expect(journal.entries == ["old 1", "new 1"])
         await world.shutdown()
     }
 

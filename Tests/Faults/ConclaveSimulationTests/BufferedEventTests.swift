@@ -62,6 +62,19 @@ import Testing
         #expect((dropped == 0) == (count == 200))
     }
 
+    @Test("a stop delivers what a stream has buffered behind map and filter", .proves("stop-21"))
+    func transformed() throws {
+        let system = try simulation.machine("events") { _ in }.system
+        let (stream, continuation) = AsyncStream<Int>.makeStream()
+        let archive = try system.spawn { [handled] in
+            Archive(events: stream.map { $0 + 1 }.filter { $0 > 10 }) { _ in handled.value.add(1, ordering: .relaxed) }
+        }
+        for event in 0..<100 { continuation.yield(event) }
+        archive.stop()
+        _ = try simulation.run { try await archive.terminated() }
+        #expect(handled.value.load(ordering: .relaxed) == 90)
+    }
+
     @Test("a shutdown waits for a topic's buffered events before it stops a younger actor", .proves("stop-22"))
     func younger() throws {
         let system = try simulation.machine("events") { _ in }.system

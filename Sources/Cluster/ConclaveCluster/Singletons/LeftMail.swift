@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveRemote
 import RaftCore
 import Synchronization
 
@@ -12,6 +13,8 @@ final class LeftMail<Message: Sendable>: Sendable {
         /// They stand for the routers of other servers.
         var markers: [MailMarker] = []
         var server: NodeID?
+        /// The numbers of the replies that have gone there with the messages.
+        var replies: Range<UInt64> = 0..<0
         var isClosed = false
     }
 
@@ -21,10 +24,28 @@ final class LeftMail<Message: Sendable>: Sendable {
 
     var isPending: Bool { pending.load(ordering: .relaxed) }
 
-    /// Where the router sends.
-    var server: NodeID? {
-        get { state.withLock { $0.server } }
-        set { state.withLock { $0.server = newValue } }
+    /// The router sends to this server from now on.
+    func follow(_ server: NodeID, _ remote: RemoteNode) {
+        let first = isPending ? remote.nextReplyNumber(to: server) : 0
+        state.withLock { state in
+            state.server = server
+            state.replies = first..<first
+        }
+    }
+
+    /// Returns when all that was taken has arrived.
+    func waitForArrival(_ remote: RemoteNode) async {
+        guard let server = state.withLock({ $0.server }) else { return }
+        let end = remote.nextReplyNumber(to: server)
+        state.withLock { $0.replies = min($0.replies.lowerBound, end)..<end }
+        await remote.waitForArrival(at: server)
+    }
+
+    /// The answers to the passed messages lead through this server.
+    func awaitedReplyCount(_ remote: RemoteNode) -> Int {
+        let (server, replies) = state.withLock { ($0.server, $0.replies) }
+        guard let server, !replies.isEmpty else { return 0 }
+        return remote.awaitedReplyCount(from: server, among: replies)
     }
 
     /// Returns false if no router will send them.

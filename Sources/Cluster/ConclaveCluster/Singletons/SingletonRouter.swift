@@ -23,9 +23,7 @@ struct SingletonRouter<Message: Sendable>: AsyncBehavior {
             while !Task.isCancelled, let message = leftMail.takeFirst() {
                 await forward(message, from: .leftMail, context)
             }
-            if let server = leftMail.server, destination.target.flatMap({ ActorHandle($0).outlet }) != nil {
-                await remote.waitForArrival(at: server)
-            }
+            if destination.target.flatMap({ ActorHandle($0).outlet }) != nil { await leftMail.waitForArrival(remote) }
             leftMail.recordArrival()
         }
     }

@@ -2,6 +2,11 @@ import Testing
 
 @testable import Conclave
 
+extension ActorSystem {
+    /// Begins the stops of a shutdown at once, for a test whose actors never become idle in real time.
+    func skipCatchUp() { if let root { catchUp.begin(under: root, deadline: 0) } }
+}
+
 extension SteppedWorld {
     /// What a shutdown can give up.
     enum Loss: Sendable {

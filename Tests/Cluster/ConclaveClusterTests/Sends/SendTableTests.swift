@@ -28,8 +28,8 @@ import Testing
     /// The sender and the receiver stop with `shutdown`. They share a system in the rows
     /// `local`, `keyed` and `singleton`.
     private static let table: [SendWorld.Reference: String] = [
-        .local: "LRHH LRRR HHHH LRRH LRRH",
-        .keyed: "HHHH HHRR HHHH HHRH HHRH",
+        .local: "LRHH LRRR HHHH LRHH LRHH",
+        .keyed: "HHHH HHRR HHHH HHHH HHHH",
         .remote: "LRHH LRRR LLRR LRRR LRLH",
         .singleton: "HHHH HHRR HHHH HHHH HHHH",
         .remoteSingleton: "HHHH HHRR LLRR HHHH LLLR",

@@ -97,6 +97,34 @@ import Testing
         #expect(handled.value == (hangs ? [6, 8, 7, 9] : [6, 8, 9, 7]))
     }
 
+    private struct Clerk: AsyncBehavior {
+        func receive(_ reply: Reply<Done>, _ context: borrowing Context<Reply<Done>>) async throws {
+            try await context.sleep(for: .milliseconds(200))
+            reply()
+        }
+    }
+
+    @Test("the asks in a backlog get the successor's answers", .proves("unique-22"), arguments: [1, 2] as [UInt64])
+    func asks(asker: UInt64) throws {
+        let world = try World(3) { cluster, _ in
+            _ = try cluster.singleton("clerk") { _ in Clerk() }
+            return World.Program()
+        }
+        let clerk = try world.cluster(asker).singleton("clerk", of: Reply<Done>.self)
+        try world.simulation.run {
+            await withDiscardingTaskGroup { group in
+                for _ in 0..<100 {
+                    group.addTask {
+                        if (try? await clerk.ask(timeout: .seconds(60)) { $0 }) != nil { world.tally.add("answers") }
+                    }
+                }
+                await world.simulation.sleep(for: .milliseconds(100))
+                await world.servers.cluster(on: NodeID(1))?.system.shutdown()
+            }
+        }
+        #expect(world.tally["answers"] == 100)
+    }
+
     @Test("if all servers shut down, the last instance keeps all its time", .proves("unique-13"))
     func withoutSuccessor() throws {
         let world = try World(3, pace: .milliseconds(100))

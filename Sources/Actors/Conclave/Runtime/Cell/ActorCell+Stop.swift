@@ -80,7 +80,7 @@ extension ActorCell {
         case .atOnce: break
         case .afterMail(let since):
             if !wasOrdered, finishMail() { return }
-            limitHandlers(since: since)
+            limitHandlers(since: min(since, system.catchUp.startOfWait(for: self)))
         case .afterHandler(let since):
             if isAtRest { return take(life.receiveExit(.shutdown)) }
             closeMailbox(skippingResults: true)

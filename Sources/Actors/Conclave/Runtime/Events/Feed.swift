@@ -1,8 +1,16 @@
+internal import Synchronization
+
 /// A sequence that a cancellation ends after the elements that it has buffered. Others may ignore a cancellation.
 @usableFromInline protocol BufferingSequence {}
 
 extension AsyncStream: BufferingSequence {}
 extension AsyncThrowingStream: BufferingSequence {}
+extension AsyncMapSequence: BufferingSequence where Base: BufferingSequence {}
+extension AsyncThrowingMapSequence: BufferingSequence where Base: BufferingSequence {}
+extension AsyncFilterSequence: BufferingSequence where Base: BufferingSequence {}
+extension AsyncThrowingFilterSequence: BufferingSequence where Base: BufferingSequence {}
+extension AsyncCompactMapSequence: BufferingSequence where Base: BufferingSequence {}
+extension AsyncThrowingCompactMapSequence: BufferingSequence where Base: BufferingSequence {}
 
 /// A sequence whose buffer the runtime can see.
 protocol TopicSequence: BufferingSequence {
@@ -98,9 +106,12 @@ final class Feed: Sendable {
         override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
             feed.buffer?.recordTaken()
             feed.target.recordForewarnedElement()
-            isReceived = work.write(element, to: destination)
-            // The incarnation has failed during its stop.
-            if !isReceived, case .draining = feed.mode.withLock({ $0 }), discard() {
+            let isDraining = if case .draining = feed.mode.withLock({ $0 }) { true } else { false }
+            // Relaxed: the caller has the scheduling right.
+            let dropsMail = isDraining && feed.target.sideTable?.wasHurried.load(ordering: .relaxed) == true
+            isReceived = !dropsMail && work.write(element, to: destination)
+            // The work is also gone if an incarnation has failed during its stop.
+            if !isReceived, isDraining, discard() {
                 feed.target.publishDeadLetter(sender: nil, .ended(.shutdown))
             }
             return isReceived

@@ -24,6 +24,15 @@ final class GroupSeats: Sendable {
 
     var isResting: Bool { state.withLock { $0.isResting } }
 
+    /// False if no resting actor admits the calling code. That spares a group the search.
+    static var mayAdmitCaller: Bool {
+        if FailedTree.owner.get() != 0 { return true }
+        guard let caller = ActorCell.caller else { return HandlerTask.mark.get() != nil }
+        return caller.lineage.contains {
+            $0.keepsKeys && $0.isMailEnding || $0.childTable?.takeUnretainedValue().failedTree != nil
+        }
+    }
+
     /// Whether the actor would receive a message from the calling code.
     var admitsCaller: Bool { !state.withLock { $0.isEnding } && !actor.takeUnretainedValue().refusesCaller }
 

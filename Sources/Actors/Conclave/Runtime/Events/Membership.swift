@@ -1,5 +1,3 @@
-internal import Synchronization
-
 /// How a topic or a group reaches a reference, and learns of its end.
 ///
 /// Not generic, so that a delivery looks up no metadata. The callers know the type of the reference's messages.
@@ -11,8 +9,6 @@ final class Membership: Sendable {
     /// Calls `ended` when the membership is over. The owner begins it.
     let watch: Watch
     private let record: KeyRecord?
-    /// See `GroupSeats`. Changed under the lock of its group. Relaxed: a broadcast may race with a stop anyway.
-    let isResting = Atomic(false)
 
     /// If `actor` is the actor of a key, or a mapping that it has made of itself, the membership belongs to that key.
     init<Message>(_ actor: ActorRef<Message>, ended: @escaping @Sendable () -> Void) {
@@ -48,16 +44,6 @@ final class Membership: Sendable {
 
     /// Nil for an actor of another server, which announces when it rests.
     var seats: GroupSeats? { watch.target.resolved.proxy == nil ? GroupSeats.of(watch.target.resolved) : nil }
-
-    /// Whether the calling code finds it in its group.
-    var isPresent: Bool { !isResting.load(ordering: .relaxed) || seats?.admitsCaller == true }
-
-    /// Like `isPresent`, for a broadcast.
-    func takesBroadcast() -> Bool {
-        if isPresent { return true }
-        watch.target.resolved.recordMissedEvent()
-        return false
-    }
 
     @inlinable @inline(__always)
     func send<Message>(_ message: consuming sending Message) {

@@ -1,31 +1,54 @@
-// An actor that a shutdown has stopped is no subscriber or member any more. But older actors may still be working off
-// their mail, and nobody would notice what they publish. So it leaves a trace until the shutdown is over.
+internal import Synchronization
 
-extension ActorCell {
-    /// Whether a shutdown is stopping the actors, and events for this one count as lost. Any thread may ask.
-    var missesEvents: Bool {
-        guard owningSystem._withUnsafeGuaranteedRef({ $0.isShutdownCalled }), proxy == nil else { return false }
-        let servesClient = parent?.header.pointee.runtime is any ClientHost.Type
-        return system.root?.isEndingChildren == true && finishesMail && isOfProgram && !servesClient
+/// The subscribers or members that a shutdown has stopped. Any thread may use it.
+///
+/// Older actors may still be working off their mail, and nobody would notice what they publish. So each leaves a trace
+/// until the shutdown is over.
+final class MissedEvents: Sendable {
+    /// Gets the address of a topic's event.
+    typealias Filter = @Sendable (UnsafeRawPointer) -> Bool
+
+    private let traces = Guarded<[(actor: ActorCell, isWanted: Filter?)]>([])
+    /// Changed under the lock. Relaxed: the stop of an older actor follows the end of the younger one.
+    private let hasTraces = Atomic(false)
+
+    var isEmpty: Bool { !hasTraces.load(ordering: .relaxed) }
+
+    /// Does nothing unless a shutdown is stopping the actors. Clients come and go, so their actors leave no trace.
+    func add(_ actor: ActorCell, isWanted: Filter? = nil) {
+        guard actor.system.isShutdownCalled, actor.proxy == nil, actor.finishesMail, actor.isOfProgram,
+            !(actor.parent?.header.pointee.runtime is any ClientHost.Type), let root = actor.system.root,
+            root.isEndingChildren
+        else { return }
+        let isFirst = traces.withLock { traces in
+            hasTraces.store(true, ordering: .relaxed)
+            defer { traces.append((actor, isWanted)) }
+            return traces.last?.actor.system !== root.system
+        }
+        if isFirst { CallbackWatch(target: root, comesFirst: true) { _ in self.forget(root.system) }.begin() }
     }
 
-    /// Whether the actor has ended, and `missesEvents`. The caller has been notified of that end.
-    var leavesTrace: Bool { if case .shutdown = exitReason { missesEvents } else { false } }
-
-    /// Calls `remove` when the trace is no longer needed.
-    func afterShutdown(_ remove: @escaping @Sendable () -> Void) {
-        guard let root = system.root else { return remove() }
-        CallbackWatch(target: root, comesFirst: true) { _ in remove() }.begin()
+    private func forget(_ system: ActorSystem) {
+        // The actors are released outside of the lock.
+        _ = traces.withLock { traces in
+            let left = traces.filter { $0.actor.system !== system }
+            hasTraces.store(!left.isEmpty, ordering: .relaxed)
+            return exchange(&traces, with: left)
+        }
     }
 
-    /// Counts an event of the calling handler as dropped. It makes `run` throw if that actor had not caught up.
+    /// Makes one dead letter for an event of the calling handler. `run` throws if that actor has a backlog.
     ///
     /// What `stopping` publishes is a farewell to those that are left.
-    func recordMissedEvent(if isWanted: () -> Bool = { true }) {
-        guard !ThreadState.current.pointee.sends.isPublishing, missesEvents, let sender = Self.callingHandler,
-            sender !== self, sender.isOfProgram, isWanted()
+    func record(_ event: UnsafeRawPointer? = nil) {
+        guard !isEmpty, !ThreadState.current.pointee.sends.isPublishing, let sender = ActorCell.callingHandler,
+            sender.isOfProgram
         else { return }
-        system.endReport.recordDropped(for: path)
-        if system.catchUp.isBehind(sender) { system.recordLoss(messages: 1, of: path) }
+        let missed = traces.withLock { $0 }.first { actor, isWanted in
+            actor !== sender && event.flatMap { isWanted?($0) } ?? true
+        }
+        guard let actor = missed?.actor else { return }
+        actor.publishDeadLetter(sender: nil, .ended(.shutdown))
+        if actor.system.catchUp.isBehind(sender) { actor.system.recordLoss(messages: 1, of: actor.path) }
     }
 }

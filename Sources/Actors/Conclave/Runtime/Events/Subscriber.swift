@@ -21,12 +21,8 @@ final class Subscriber: Sendable {
     /// Ends a sequence.
     let finish: (@Sendable () -> Void)?
     let deliver: Deliver
-    /// It only counts what an actor misses: see `MissedEvents.swift`.
-    let isTrace: Bool
 
-    init(actor: Actor? = nil, finish: (@Sendable () -> Void)? = nil, isTrace: Bool = false, deliver: @escaping Deliver)
-    {
-        self.isTrace = isTrace
+    init(actor: Actor? = nil, finish: (@Sendable () -> Void)? = nil, deliver: @escaping Deliver) {
         self.actor = actor
         self.finish = finish
         self.deliver = deliver

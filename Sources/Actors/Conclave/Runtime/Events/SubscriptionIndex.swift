@@ -3,7 +3,7 @@ internal import Synchronization
 /// The subscriptions of each reference in a topic. Its owner guards it.
 ///
 /// After a restart of the subscriber, or of the actor that has subscribed it, that actor's first new subscription
-/// replaces its earlier ones.
+/// replaces its earlier ones. So does that of an actor which takes the place of an ended one of the same type.
 struct SubscriptionIndex {
     /// Who subscribes, and when.
     struct Origin {
@@ -17,6 +17,12 @@ struct SubscriptionIndex {
             maker = caller?.0
             incarnations = (caller?.1 ?? 0, cell.resolved.sideTable?.restarts.load(ordering: .relaxed) ?? 0)
         }
+
+        fileprivate func replaces(_ earlier: Origin) -> Bool {
+            guard maker !== earlier.maker else { return incarnations != earlier.incarnations }
+            guard let maker, let other = earlier.maker else { return false }
+            return other.isKnownToHaveEnded && other.header.pointee.runtime == maker.header.pointee.runtime
+        }
     }
 
     /// Invariant: no list is empty.
@@ -27,9 +33,8 @@ struct SubscriptionIndex {
     mutating func add(_ id: ObjectIdentifier, of cell: ActorCell, _ origin: Origin) -> [ObjectIdentifier] {
         let replaced = take(mapped.add(cell))
         var own = subscriptions.removeValue(forKey: ObjectIdentifier(cell)) ?? []
-        let isStale: (Origin) -> Bool = { $0.maker === origin.maker && $0.incarnations != origin.incarnations }
-        let stale = own.filter { isStale($0.origin) }.map(\.id)
-        own.removeAll { isStale($0.origin) }
+        let stale = own.filter { origin.replaces($0.origin) }.map(\.id)
+        own.removeAll { stale.contains($0.id) }
         subscriptions[ObjectIdentifier(cell)] = own + [(id, origin)]
         return replaced + stale
     }

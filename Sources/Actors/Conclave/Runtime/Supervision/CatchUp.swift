@@ -10,8 +10,8 @@ final class CatchUp: TimerEntry, @unchecked Sendable {
 
     private enum Stage {
         case unused
-        case waiting(root: ActorCell)
-        case over(behind: Set<ObjectIdentifier>)
+        case waiting(root: ActorCell, since: UInt64)
+        case over(behind: Set<ObjectIdentifier>, time: ClosedRange<UInt64>)
     }
 
     private struct Shared {
@@ -20,7 +20,7 @@ final class CatchUp: TimerEntry, @unchecked Sendable {
         /// The actors that have not answered the last request to count.
         var counting: Set<ActorHandle> = []
 
-        var root: ActorCell? { if case .waiting(let root) = stage { root } else { nil } }
+        var root: ActorCell? { if case .waiting(let root, _) = stage { root } else { nil } }
     }
 
     private static var longestNanoseconds: UInt64 { 4_000_000_000 }
@@ -36,12 +36,10 @@ final class CatchUp: TimerEntry, @unchecked Sendable {
         ActorHandle(root).postSystemMail { [self] in
             guard root.life.phase == .running else { return }
             root.system.endReport.beginShutdown()
-            // A handler that waits throughout gets no second `shutdown` time.
-            root.children.stopBegan = min(root.children.stopBegan, now)
             let isFirst = shared.withLock { shared in
                 shared.state.limit = min(shared.state.limit, limit)
                 guard case .unused = shared.stage else { return false }
-                shared.stage = .waiting(root: root)
+                shared.stage = .waiting(root: root, since: now)
                 return true
             }
             if isFirst { advance() }
@@ -54,9 +52,9 @@ final class CatchUp: TimerEntry, @unchecked Sendable {
     func end() -> ActorCell? {
         // The actors are released outside of the lock.
         let last = shared.withLock { shared -> Shared? in
-            guard shared.root != nil else { return nil }
+            guard case .waiting(let root, let since) = shared.stage else { return nil }
             let behind = Set(shared.state.behind.map { ObjectIdentifier($0.cell) })
-            return exchange(&shared, with: Shared(stage: .over(behind: behind)))
+            return exchange(&shared, with: Shared(stage: .over(behind: behind, time: since...max(since, root.now))))
         }
         last?.root?.system.timers.cancel(self)
         return last?.root
@@ -97,6 +95,11 @@ final class CatchUp: TimerEntry, @unchecked Sendable {
         if change({ $0.passedMark(ActorHandle(actor), hasWork: hasWork) }) == true { atRoot { self.advance() } }
     }
 
+    /// A pool's worker has sent itself a job of the queue.
+    func recordQueuedWork(of actor: ActorCell) {
+        if actor.takesPartInCatchUp { change { $0.tookFromQueue(ActorHandle(actor)) } }
+    }
+
     fileprivate func recordArrival(at actor: ActorCell, isSend: Bool) {
         // Relaxed: a proxy's flag is constant, and an actor that ends just now passes its mark at once.
         let takesPart = !actor.hasEnded.load(ordering: .relaxed) && actor.takesPartInCatchUp
@@ -116,8 +119,19 @@ final class CatchUp: TimerEntry, @unchecked Sendable {
     /// Whether the wait has ended before this actor had caught up.
     func isBehind(_ actor: ActorCell) -> Bool {
         shared.withLock {
-            if case .over(let behind) = $0.stage { behind.contains(ObjectIdentifier(actor)) } else { false }
+            if case .over(let behind, _) = $0.stage { behind.contains(ObjectIdentifier(actor)) } else { false }
         }
+    }
+
+    /// From when the time of a handler that has waited throughout counts, if that is before its ancestors' stop.
+    ///
+    /// It gets no second `shutdown` time. But it keeps up to a second, because it may wait for the stop of another actor.
+    func startOfWait(for actor: ActorCell) -> UInt64 {
+        guard actor.system.isShutdownCalled, case .over(_, let time) = shared.withLock({ $0.stage }),
+            actor.takesPartInCatchUp
+        else { return .max }
+        let credit = actor.handlerLimit - min(actor.handlerLimit, 1_000_000_000)
+        return time.upperBound - min(time.upperBound - time.lowerBound, credit)
     }
 
     // MARK: Counts

@@ -19,13 +19,17 @@ struct CatchUpState<Actor: Hashable & Sendable> {
         let received: Int
         /// Messages and open results.
         let waiting: Int
+        let messages: Int
+        let hasReachedMark: Bool
     }
 
     private struct Entry {
         var isDue = false
         var isMarked = false
         var hasCaughtUp = false
+        var hasReachedMark = false
         var sendsToItself = false
+        var takesFromQueue = false
         /// The actor's backlog, if the first look has found it, and its latest count.
         var readings: (first: Reading, last: Reading)?
         var hasBacklog = false
@@ -54,9 +58,13 @@ struct CatchUpState<Actor: Hashable & Sendable> {
     /// The actors that have work, as far as is known.
     var busy: [Actor] { order.filter(isBusy) }
 
-    /// The actors that have not finished what the shutdown waited for. An endless exchange has one message at a time.
+    /// The actors that still have a backlog. An endless exchange or poll has only one message at a time.
     var behind: [Actor] {
-        busy.filter { actor in entries[actor].map { !$0.hasCaughtUp || $0.readings?.last.waiting ?? 0 > 1 } == true }
+        busy.filter { actor in
+            guard let entry = entries[actor] else { return false }
+            let hasOldMail = entry.hasBacklog && !entry.hasReachedMark
+            return hasOldMail || entry.takesFromQueue || entry.readings?.last.messages ?? 0 > 1
+        }
     }
 
     private func isBusy(_ actor: Actor) -> Bool { entries[actor].map { $0.isDue || $0.isMarked } == true }
@@ -75,6 +83,11 @@ struct CatchUpState<Actor: Hashable & Sendable> {
         makeDue(actor)
     }
 
+    mutating func tookFromQueue(_ actor: Actor) {
+        makeDue(actor)
+        entries[actor]?.takesFromQueue = true
+    }
+
     mutating func makeDue(_ actor: Actor) {
         if !update(actor, { exchange(&$0.isDue, with: true) }) { due.append(actor) }
     }
@@ -83,12 +96,14 @@ struct CatchUpState<Actor: Hashable & Sendable> {
     mutating func passedMark(_ actor: Actor, hasWork: Bool) -> Bool {
         guard update(actor, { exchange(&$0.isMarked, with: false) }) else { return false }
         if hasWork { makeDue(actor) } else { entries[actor]?.hasCaughtUp = true }
+        entries[actor]?.hasReachedMark = true
         markedCount -= 1
         return markedCount == 0
     }
 
     mutating func record(_ reading: Reading, of actor: Actor) {
         update(actor) { $0.readings = ($0.readings?.first ?? reading, reading) }
+        if reading.hasReachedMark { entries[actor]?.hasReachedMark = true }
     }
 
     @discardableResult

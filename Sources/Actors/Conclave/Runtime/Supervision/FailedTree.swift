@@ -12,9 +12,11 @@ final class FailedTree: Sendable {
     static let owner = TaskLocal<UInt>(wrappedValue: 0)
 
     /// The addresses of the actors' headers.
-    fileprivate let members: Set<UInt>
+    private let members = Guarded<Set<UInt>>([])
 
-    fileprivate init(_ actors: [ActorCell]) { members = Set(actors.map { UInt(bitPattern: $0.header) }) }
+    fileprivate func add(_ actor: ActorCell) { members.withLock { _ = $0.insert(UInt(bitPattern: actor.header)) } }
+
+    fileprivate func contains(anyOf addresses: [UInt]) -> Bool { members.withLock { !$0.isDisjoint(with: addresses) } }
 
     /// Runs a batch. If its actor is in a failed tree, so are the tasks that it begins.
     @inline(__always)
@@ -31,11 +33,25 @@ extension ActorCell {
     var isCalledFromOutsideFailedTree: Bool { isInFailedTree && !isCalledFromFailedTree }
 
     private var isCalledFromFailedTree: Bool {
-        var callers = Self.caller.map { $0.lineage.map { UInt(bitPattern: $0.header) } } ?? []
-        callers += [FailedTree.owner.get(), UInt(bitPattern: HandlerTask.mark.get()?.executor.header)]
-        return lineage.contains { ancestor in
-            ancestor.childTable?.takeUnretainedValue().failedTree?.members.isDisjoint(with: callers) == false
-        }
+        let callers =
+            [Self.caller?.header, HandlerTask.mark.get()?.executor.header].map { UInt(bitPattern: $0) }
+            + [FailedTree.owner.get()]
+        return failedTrees.contains { $0.contains(anyOf: callers) }
+    }
+
+    private var failedTrees: [FailedTree] { lineage.compactMap { $0.childTable?.takeUnretainedValue().failedTree } }
+
+    /// Called for a new child of an actor in a failed tree.
+    func joinFailedTrees() { for tree in failedTrees { join(tree) } }
+
+    private func join(_ tree: FailedTree) {
+        tree.add(self)
+        // Relaxed: see `isInFailedTree`.
+        endsOfMail.bitwiseOr(FailedTree.bit, ordering: .relaxed)
+        usesFastPath.store(false, ordering: .relaxed)
+        sideTable?.groupSeats.load()?.update()
+        // Only the batches of an expedited actor look at the bit.
+        expedite()
     }
 
     /// Called when this actor begins to end by a failure, or gives up on a child. The caller has the scheduling right.
@@ -43,15 +59,12 @@ extension ActorCell {
     /// The root is left out, like the library's actors, whose stops need their peers.
     func refuseOutsidersBelow() {
         guard let children = sideTable?.children, children.failedTree == nil, parent != nil, isOfProgram else { return }
-        let actors = programDescendants
-        children.failedTree = FailedTree(actors + [self])
+        let (tree, actors) = (FailedTree(), programDescendants)
+        // All belong to it before the first refuses a sender.
+        for actor in actors + [self] { tree.add(actor) }
+        children.failedTree = tree
         for actor in actors {
-            // Relaxed: see `isInFailedTree`.
-            actor.endsOfMail.bitwiseOr(FailedTree.bit, ordering: .relaxed)
-            actor.usesFastPath.store(false, ordering: .relaxed)
-            actor.sideTable?.groupSeats.load()?.update()
-            // Only the batches of an expedited actor look at the bit.
-            actor.expedite()
+            actor.join(tree)
             guard actor.isActive(or: \.expectsResults) else { continue }
             ActorHandle(actor).postSystemMail {
                 guard actor.life.phase == .running else { return }

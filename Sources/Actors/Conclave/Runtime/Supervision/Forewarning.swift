@@ -81,6 +81,12 @@ extension ActorCell {
         return forewarning
     }
 
+    /// An actor that is idle after its start does not prolong the wait.
+    func recordStartInShutdown() {
+        let isBusy = incarnation.pointee.isAwaiting || incarnation.pointee.needsAttention || lane?.isQuiet == false
+        if isBusy || sideTable?.hasOpenWork == true { recordArrival(isSend: false) }
+    }
+
     func placeMark(round: Int) {
         // Relaxed: a start may have set it again after the look.
         usesFastPath.store(false, ordering: .relaxed)
@@ -100,8 +106,15 @@ extension ActorCell {
 
     func countForCatchUp() {
         let isExempt = life.phase == .terminated || isExemptFromCatchUp
-        let waiting = isExempt ? 0 : countMessages() + (sideTable?.openResultCount ?? 0)
-        system.catchUp.record(.init(time: now, received: incarnation.pointee.messageCount, waiting: waiting), of: self)
+        let messages = isExempt ? 0 : countMessages()
+        let reading = CatchUp.State.Reading(
+            time: now,
+            received: incarnation.pointee.messageCount,
+            waiting: isExempt ? 0 : messages + (sideTable?.openResultCount ?? 0),
+            messages: messages,
+            hasReachedMark: sideTable?.forewarning?.mark == .behindResult
+        )
+        system.catchUp.record(reading, of: self)
         if isExempt { passMark(hasWork: false) }
     }
 

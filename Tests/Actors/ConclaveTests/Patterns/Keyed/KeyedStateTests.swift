@@ -189,7 +189,7 @@ import Testing
         world.advance(by: .seconds(60))
         #expect(Set(journal.entries).count == 120)
         #expect(journal.entries.allSatisfy { !$0.utf8.contains(10) })
-        await world.shutdown(takingUpTo: .seconds(6), losing: .mail, .work)
+        await world.shutdown(takingUpTo: .seconds(10), losing: .mail, .work)
     }
 
     @Test("sendWhenRoom waits for the mailbox of its key, and other keys continue", .proves("key-7"))

@@ -95,6 +95,25 @@ struct Stage: AsyncBehavior, Sendable {
         #expect(done.count == 13 && world.system.endReport.loss.withLock { $0?.droppedMessages } == 7)
     }
 
+    @Test("a shutdown waits for the queued jobs of a pool", .proves("stop-22"))
+    func pool() async throws {
+        let pool = try WorkerPool(workers: 1, in: world.system) { [clock = world.system.clock] (number: Int) in
+            try await clock.sleep(for: .milliseconds(100))
+            sinks.entries[0].send(number)
+        }
+        sinks.note(try world.system.spawn { Stage().then { number, _ in done.note(number) } })
+        // The asks of `stopping` stay open, so no actor waits for these jobs.
+        let submitter = try world.system.spawn {
+            Puppet(stopping: { _, context in
+                for number in 0..<10 { context.submit(number, to: pool) { _ in .note("done") } }
+            })
+        }
+        submitter.stop()
+        world.settle()
+        #expect(await timeOfShutdown() == .seconds(1))
+        #expect(done.count == 10)
+    }
+
     @Test("a farewell in stopping is no loss", .proves("stop-17"))
     func farewell() async throws {
         let (topic, group) = (Topic<Int>(), Group<Int>())
@@ -147,7 +166,9 @@ struct Stage: AsyncBehavior, Sendable {
 
     @Test("a send to oneself does not prolong the wait", .proves("stop-22"))
     func selfSender() async throws {
-        try world.system.spawn { Stage(milliseconds: 10).then { number, context in context.myself.send(number) } }.send(0)
+        try world.system.spawn { Stage(milliseconds: 10).then { number, context in context.myself.send(number) } }.send(
+            0
+        )
         #expect(await timeOfShutdown(losing: .mail) <= .milliseconds(30))
     }
 
@@ -183,7 +204,9 @@ struct Stage: AsyncBehavior, Sendable {
         let splitter = try world.system.spawn {
             Stage(milliseconds: 10).then { _, _ in for number in 0..<10 { sinks.entries[0].send(number) } }
         }
-        sinks.note(try world.system.spawn { Stage(milliseconds: 50).then { number, _ in sinks.entries[1].send(number) } })
+        sinks.note(
+            try world.system.spawn { Stage(milliseconds: 50).then { number, _ in sinks.entries[1].send(number) } }
+        )
         sinks.note(try world.system.spawn { Stage().then { number, _ in done.note(number) } })
         for number in 0..<5 { splitter.send(number) }
         await world.shutdown(takingUpTo: .seconds(3))
@@ -209,6 +232,43 @@ struct Stage: AsyncBehavior, Sendable {
         }
         #expect(await timeOfShutdown() == .seconds(9))
         #expect(done.entries == [1, 1, 1])
+    }
+
+    @Test("an actor without a backlog makes no shutdown fail", .proves("stop-17"), arguments: [false, true])
+    func withoutBacklog(polls: Bool) async throws {
+        let (topic, younger) = (Topic<Int>(), Journal<ActorRef<Puppet.Message>>())
+        @Sendable func poll(_ context: borrowing Context<Puppet.Message>) {
+            context.ask(younger.entries[0], timeout: .milliseconds(300), { .keep($0) }) { result in
+                if case .failure(AskError.timeout) = result { .act(poll) } else { .note("over") }
+            }
+        }
+        let poller = try world.system.spawn { Puppet() }
+        let relay = try world.system.spawn { Stage().then { number, _ in topic.publish(number) } }
+        try world.system.spawn {
+            Stage(starting: { $0.every(.milliseconds(100)) { 0 } }).then { _, _ in relay.send(0) }
+        }
+        if polls { poller.act(poll) } else { try world.system.spawn { Stage(milliseconds: 4600) }.send(0) }
+        topic.subscribe(try world.system.spawn { Stage() }) { $0 }
+        younger.note(try world.system.spawn { Puppet() })
+        if polls {
+            await world.shutdown(takingUpTo: .seconds(5))
+        } else {
+            await world.shutdown(takingUpTo: .seconds(5), losing: .mail)
+        }
+        #expect(world.system.endReport.loss.withLock { $0 } == nil)
+    }
+
+    @Test("a handler that waits for another actor's stop still has time then", .proves("stop-2"), arguments: [2, 5])
+    func waitsForStop(seconds: Int) async throws {
+        let gate = AsyncGate()
+        try world.system.spawn(options: SpawnOptions(shutdown: .timeout(.seconds(seconds)))) { AsyncPuppet() }.act {
+            await gate.wait()
+            try await $0.sleep(for: .milliseconds(900))
+            done.note(0)
+        }
+        try world.system.spawn { Stage(stopping: { gate.open() }) }
+        #expect(await timeOfShutdown() == .milliseconds(4900))
+        #expect(done.count == 1)
     }
 
     @Test("a short shutdown waits for a sixth of its time", .proves("stop-22"))

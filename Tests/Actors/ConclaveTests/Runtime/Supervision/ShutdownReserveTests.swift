@@ -44,11 +44,10 @@ import Testing
     }
 
     private func shutDown(within limit: Duration = .seconds(16)) async throws {
-        let root = try #require(world.system.root)
         let shutdown = Task { [world] in await world.system.shutdown(within: limit) }
         try await waitUntil {
             world.settle()
-            return root.isEndingChildren
+            return world.system.endReport.isShuttingDown
         }
         for _ in 0..<Int((limit + .seconds(1)) / .milliseconds(10)) where world.system.root != nil {
             world.advance(by: .milliseconds(10))

@@ -97,7 +97,9 @@ final class StopRecord: Sendable {
 
     private func checkLoss(_ loss: IncompleteShutdown?) {
         let dropped = loss?.droppedMessages ?? 0
-        check(dropped <= missing(program.letters).count, "run reports too much: \(loss as Any)")
+        // A subscription's last element counts as mail.
+        let elements = program.subscribes ? log.count { $0 == .started } : 0
+        check(dropped <= missing(program.letters).count + elements, "run reports too much: \(loss as Any)")
         let isCut = has(.killed) || has(.cancelled) && program.awaits
         check(isCut || loss?.unfinishedHooks ?? 0 == 0, "run reports a hook: \(loss as Any)")
         guard program.finishesResults, program.way.beginsShutdown, !isLate else { return }

@@ -13,6 +13,8 @@ struct StopRun: Sendable {
         system.onEvent { [record] in record.note($0) }
         system.onLog { [record] in if $0.fields["event"] == "workCancelled" { record.note(.cancelled) } }
         try await runUntilShutdown()
+        // Otherwise the gate would open only after the whole wait for idle actors.
+        if program.waitsForStop, !program.isSimulated || program.seed.isMultiple(of: 2) { system.skipCatchUp() }
         await system.shutdown()
         var loss: IncompleteShutdown?
         do { try await system.run() } catch let error as IncompleteShutdown { loss = error }
