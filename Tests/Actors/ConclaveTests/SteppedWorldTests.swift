@@ -17,18 +17,30 @@ import Testing
     @Test("a stop that hangs fails its test")
     func hang() async throws {
         try world.system.spawn { StuckHook() }
-        await withKnownIssue { await world.shutdown(hangSeconds: 0.1) }
+        await withKnownIssue {
+            await world.shutdown(hangSeconds: 0.1)
+        } matching: {
+            "\($0)".contains("does not end")
+        }
     }
 
     @Test("a stop that a time limit ends fails its test")
     func killed() async throws {
         try world.system.spawn { StuckHook() }
-        await withKnownIssue { await world.shutdown(takingUpTo: .seconds(60)) }
+        await withKnownIssue {
+            await world.shutdown(takingUpTo: .seconds(60))
+        } matching: {
+            "\($0)".contains("other losses")
+        }
     }
 
     @Test("a loss that is expected and does not happen fails its test")
     func noLoss() async throws {
         try world.system.spawn { Puppet() }
-        await withKnownIssue { await world.shutdown(losing: .mail) }
+        await withKnownIssue {
+            await world.shutdown(losing: .mail)
+        } matching: {
+            "\($0)".contains("other losses")
+        }
     }
 }

@@ -78,7 +78,8 @@ import Testing
     @Test("a shutdown waits for a topic's buffered events before it stops a younger actor", .proves("stop-22"))
     func younger() throws {
         let system = try simulation.machine("events") { _ in }.system
-        let (topic, group) = (Topic<Int>(), Group<Int>())
+        let topic = Topic<Int>()
+        let group = Group<Int>()
         try system.spawn { Archive(events: topic.events()) { group.broadcast($0) } }
         group.join(try system.spawn { [handled] in Sink(count: handled) })
         for event in 0..<30 { topic.publish(event) }

@@ -77,11 +77,6 @@ final class LocalStatus: Sendable {
         return candidates.contains { $0.server != local.id && isOpen($0) }
     }
 
-    /// Whether the singleton's successor must get the rest of its backlog.
-    func passesBacklog(of name: ClusterName, _ route: any AnyRoute, in ownership: Ownership) -> Bool {
-        shared.withLock { $0.passesBacklogs } && route.passesMailOn && hasSuccessor(for: name, in: ownership)
-    }
-
     /// The error of a call that got no answer.
     func callError(timedOut: Bool) -> any Error {
         if Task.isCancelled { return CancellationError() }

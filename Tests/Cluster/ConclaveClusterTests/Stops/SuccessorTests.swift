@@ -49,7 +49,7 @@ import Testing
     private let handled = SharedValue<[Int]>([])
 
     @Test(
-        "the backlog that a shutdown leaves reaches the successor, in the order of each sender",
+        "the successor gets the rest of a backlog, in the order of each sender",
         .proves("unique-22"),
         arguments: [nil, 200] as [Int?]
     )
@@ -152,7 +152,8 @@ import Testing
         func desks(on id: UInt64) throws -> [ActorRef<Desk.Message>] {
             try ["sales", "stock"].map { try world.cluster(id).singleton($0, of: Desk.Message.self) }
         }
-        let (local, remote) = try (desks(on: 1), desks(on: 2))
+        let local = try desks(on: 1)
+        let remote = try desks(on: 2)
         for desk in remote { for _ in 0..<100 { desk.send(.order) } }
         let time = try world.end(.stop) {
             for _ in 0..<(hasProducer ? 40 : 0) {

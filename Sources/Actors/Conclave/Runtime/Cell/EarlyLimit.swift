@@ -30,7 +30,8 @@ final class EarlyLimit: TimerEntry, @unchecked Sendable {
         let unread = TimerCallback { [cell] _ in
             if cell.isAsynchronous { cell.hurry(until: cell.now) } else { cell.orderEnd(isFinal: true, kills: true) }
         }
-        let (timers, time) = (cell.system.timers, max(cell.handlerLimit, CodeDeadline.graceNanoseconds))
+        let timers = cell.system.timers
+        let time = max(cell.handlerLimit, CodeDeadline.graceNanoseconds)
         timers.add(unread, deadline: cell.now.addingWithoutOverflow(time))
         ActorHandle(cell).postSystemMail { [self] in
             timers.cancel(unread)
@@ -39,7 +40,8 @@ final class EarlyLimit: TimerEntry, @unchecked Sendable {
     }
 
     private func look(_ timers: TimerService) {
-        let (sideTable, now) = (cell.ensureSideTable(), cell.now)
+        let sideTable = cell.ensureSideTable()
+        let now = cell.now
         if let earlier = exchange(&sideTable.stop.earlyLimit, with: self) { timers.cancel(earlier) }
         timers.add(self, deadline: now + min(max(cell.handlerLimit / 10, 1_000_000), 100_000_000))
         // A cancelled handler may never return.

@@ -2,7 +2,7 @@ internal import Synchronization
 
 /// The subscribers or members that a shutdown has stopped. Any thread may use it.
 ///
-/// Older actors may still be working off their mail, and nobody would notice what they publish. So each leaves a trace
+/// Older actors may still be working off their mail, and their events would vanish. So each leaves a trace
 /// until the shutdown is over.
 final class MissedEvents: Sendable {
     /// Gets the address of a topic's event.

@@ -23,7 +23,7 @@ final class Heir {
 }
 
 extension ActorRef where Message: Sendable {
-    /// Gives `heir` the messages that this local actor leaves at its end, oldest first, before any monitor learns of it.
+    /// Gives `heir` the messages that this local actor leaves at its end, oldest first, before its DOWN.
     ///
     /// Messages that have come behind a stop which the actor has reached are still dead letters.
     package func bequeathMail(to heir: @escaping @Sendable ([Message]) -> Void) {

@@ -125,7 +125,7 @@ final class CatchUp: TimerEntry, @unchecked Sendable {
 
     /// From when the time of a handler that has waited throughout counts, if that is before its ancestors' stop.
     ///
-    /// It gets no second `shutdown` time. But it keeps up to a second, because it may wait for the stop of another actor.
+    /// It gets no second `shutdown` time. But it keeps up to a second, because it may wait for another actor's stop.
     func startOfWait(for actor: ActorCell) -> UInt64 {
         guard actor.system.isShutdownCalled, case .over(_, let time) = shared.withLock({ $0.stage }),
             actor.takesPartInCatchUp

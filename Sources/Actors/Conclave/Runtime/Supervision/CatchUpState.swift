@@ -2,7 +2,7 @@
 ///
 /// It works in rounds. Each puts a mark behind the mail of the actors that are *due*, and ends when all have passed it.
 /// An actor is due if a look has found it active, if another has sent to it, or if it has expected a result. A sender
-/// passes its own mark after its send, so a round that makes nobody due leaves no work.
+/// passes its own mark after its send, so a round that makes no actor due leaves no work.
 ///
 /// A send that had begun before the first look may go unnoticed. It is over at the second look, which follows the
 /// rounds of the first. Times are nanoseconds on the system's clock.

@@ -59,7 +59,8 @@ extension ActorCell {
     /// The root is left out, like the library's actors, whose stops need their peers.
     func refuseOutsidersBelow() {
         guard let children = sideTable?.children, children.failedTree == nil, parent != nil, isOfProgram else { return }
-        let (tree, actors) = (FailedTree(), programDescendants)
+        let tree = FailedTree()
+        let actors = programDescendants
         // All belong to it before the first refuses a sender.
         for actor in actors + [self] { tree.add(actor) }
         children.failedTree = tree

@@ -127,7 +127,8 @@ import Testing
         /// Checks only when the state asks for it.
         private mutating func pass(_ time: UInt64) {
             let end = now + time
-            let (handlerBefore, waits) = (state.limit == nil ? nil : handler, Self.waits(state))
+            let handlerBefore = state.limit == nil ? nil : handler
+            let waits = Self.waits(state)
             while case let next = state.nextCheck(after: now, interval: 1, allowance: 10), next <= end {
                 now = next
                 check()

@@ -46,7 +46,8 @@ struct Stage: AsyncBehavior, Sendable {
 
     /// Spawns a publisher with a backlog, and then the actor that gets its events.
     private func publish(_ count: Int, _ way: Way, milliseconds: Int, in system: ActorSystem) throws {
-        let (topic, group) = (Topic<Int>(), Group<Int>())
+        let topic = Topic<Int>()
+        let group = Group<Int>()
         let publisher = try system.spawn {
             Stage(milliseconds: milliseconds).then { number, _ in
                 if way == .send { sinks.entries[0].send(number) }
@@ -116,7 +117,8 @@ struct Stage: AsyncBehavior, Sendable {
 
     @Test("a farewell in stopping is no loss", .proves("stop-17"))
     func farewell() async throws {
-        let (topic, group) = (Topic<Int>(), Group<Int>())
+        let topic = Topic<Int>()
+        let group = Group<Int>()
         let farewell: @Sendable () -> Void = {
             topic.publish(0)
             group.broadcast(0)
@@ -236,7 +238,8 @@ struct Stage: AsyncBehavior, Sendable {
 
     @Test("an actor without a backlog makes no shutdown fail", .proves("stop-17"), arguments: [false, true])
     func withoutBacklog(polls: Bool) async throws {
-        let (topic, younger) = (Topic<Int>(), Journal<ActorRef<Puppet.Message>>())
+        let topic = Topic<Int>()
+        let younger = Journal<ActorRef<Puppet.Message>>()
         @Sendable func poll(_ context: borrowing Context<Puppet.Message>) {
             context.ask(younger.entries[0], timeout: .milliseconds(300), { .keep($0) }) { result in
                 if case .failure(AskError.timeout) = result { .act(poll) } else { .note("over") }
