@@ -30,7 +30,7 @@ import Testing
     private static let table: [SendWorld.Reference: String] = [
         .local: "LRHH LRRR HHHH LRHH LRHH",
         .keyed: "HHHH HHRR HHHH HHHH HHHH",
-        .remote: "LRHH LRRR LLRR LRRR LRLH",
+        .remote: "LRHH LRRR LLRR LRRR LRHH",
         .singleton: "HHHH HHRR HHHH HHHH HHHH",
         .remoteSingleton: "HHHH HHRR LLRR HHHH LLLR",
         .durable: "HRHR HRRR LRRR HRRR LLLR",

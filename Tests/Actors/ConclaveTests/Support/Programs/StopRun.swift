@@ -14,7 +14,8 @@ struct StopRun: Sendable {
         system.onLog { [record] in if $0.fields["event"] == "workCancelled" { record.note(.cancelled) } }
         try await runUntilShutdown()
         // Otherwise the gate would open only after the whole wait for idle actors.
-        if program.waitsForStop, !program.isSimulated || program.seed.isMultiple(of: 2) { system.skipCatchUp() }
+        let hasTime = program.isSimulated && program.way == .shutdown && !program.seed.isMultiple(of: 2)
+        if program.waitsForStop, !hasTime { system.skipCatchUp() }
         await system.shutdown()
         var loss: IncompleteShutdown?
         do { try await system.run() } catch let error as IncompleteShutdown { loss = error }
