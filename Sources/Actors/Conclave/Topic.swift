@@ -134,7 +134,10 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
             if let cell { index.remove(id, of: cell) }
             return []
         }
-        guard let ended, case let actor = ended.watch.target.resolved, case .shutdown = actor.exitReason else { return }
+        // Acquiring: see `markTerminated`. A key's watch also ends while its target runs.
+        guard let ended, case let actor = ended.watch.target.resolved,
+            actor.header.pointee.isTerminated.load(ordering: .acquiring), case .shutdown = actor.exitReason
+        else { return }
         missed.add(actor) { [prepare = ended.prepare] in prepare($0, false) != nil }
     }
 
