@@ -155,7 +155,7 @@ struct Deployments: Sendable {
         }
     }
 
-    /// Does that if the slow singleton's server is about to stop alone. Returns the servers that go on sending.
+    /// Does that if the slow singleton's server is about to stop alone. Returns the servers that keep sending.
     private mutating func pileUpSlowWork(before group: [NodeID]) -> [(id: NodeID, actors: SlowWork.Actors)] {
         backlogTime = .zero
         let round = bookings.round

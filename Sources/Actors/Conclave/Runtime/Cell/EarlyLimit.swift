@@ -1,7 +1,7 @@
 internal import Synchronization
 
 extension ActorHandle {
-    /// Gives each handler of a local actor its `shutdown` time, although it goes on receiving, and also after a
+    /// Gives each handler of a local actor its `shutdown` time, although it still receives, and also after a
     /// restart. One that exceeds it ends the actor for good. A further call replaces this one.
     ///
     /// - Parameter others: while the actor has an open ask to one of them, its time does not count.

@@ -54,7 +54,7 @@ final class Feed: Sendable {
         if case .paced(let waiter?) = mode.withLock({ exchange(&$0, with: new) }) { waiter.resume(returning: goesOn) }
     }
 
-    /// Returns whether the iteration goes on.
+    /// Returns whether the iteration continues.
     func pass(_ element: any Sendable, through work: MessageWork) async -> Bool {
         let baggage = target.packBaggage()
         let isTaken = await withCheckedContinuation { waiter in

@@ -22,7 +22,7 @@ import Testing
         var handlerCount = 0
         var isCollecting = false
         var cutoff = UInt64.max
-        /// The last time from which the results may claim a whole allowance.
+        /// The results get a whole allowance from this time.
         var lastProgress: UInt64 = 0
 
         mutating func apply(_ event: Event) {
