@@ -12,6 +12,9 @@
 /// Printed, an error with a ``FailedAsk`` names the actor that was asked and the type of its messages.
 public enum AskError: Error, Sendable {
     /// No reply came in time, though the actor may still handle the request.
+    ///
+    /// A pool or a durable actor throws it a little earlier for a request that has waited too long to start.
+    /// `mayHaveTakenEffect` is then false. See <doc:Overload>.
     case timeout(ask: FailedAsk?)
     /// The actor had stopped before it received the request.
     case noProcess(ask: FailedAsk?)
@@ -72,6 +75,8 @@ extension AskError: CustomStringConvertible {
     public var description: String {
         func text(_ cause: String, _ ask: FailedAsk?) -> String { ask.map { "\(cause) (\($0))" } ?? cause }
         return switch self {
+        case .timeout(let ask?) where ask.isRefused:
+            text("the request has waited too long to be handled in time, and has had no effect", ask)
         case .timeout(let ask): text("the actor did not reply in time", ask)
         case .noProcess(let ask): text("the actor has ended", ask)
         case .stopped(let reason): "the actor ended without a reply: \(reason)"
@@ -93,8 +98,11 @@ public final class FailedAsk: Sendable, CustomStringConvertible {
     public let messageType: Any.Type
     /// The timeout that has passed, or nil if the ask has failed in another way.
     public let timeout: Duration?
+    /// Whether the request has not started, and never will.
+    let isRefused: Bool
 
-    init(_ asked: ActorCell, timeout: Duration?) {
+    init(_ asked: ActorCell, timeout: Duration?, isRefused: Bool = false) {
+        self.isRefused = isRefused
         actor = asked.path
         messageType = asked.header.pointee.runtime.messageType
         self.timeout = timeout
@@ -112,4 +120,12 @@ func readableName(of type: Any.Type) -> String {
     // A private type has its address in its name, which differs between processes.
     let parts = String(reflecting: type).split(separator: ".").filter { !$0.hasPrefix("(unknown context at ") }
     return parts.joined(separator: ".")
+}
+
+/// The `StartRule` has refused a request. Its reply turns this into `AskError.timeout`.
+package struct TooLate: Error {
+    /// The actor that has refused it. If the caller has asked another one, that handler may have had an effect.
+    let queue: ObjectIdentifier?
+
+    package init(in queue: ObjectIdentifier?) { self.queue = queue }
 }

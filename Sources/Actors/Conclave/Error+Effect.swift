@@ -1,9 +1,9 @@
 extension Error {
     /// Whether the request that failed with this error may have taken effect, or may still do so.
     ///
-    /// It is false only if the error proves that the request was refused. So it is true for a timeout, a cancellation,
-    /// a lost answer and the program's own errors. If it is true, retry only a request that is safe to repeat, such as
-    /// one with a request id.
+    /// It is false only if the error proves that the request was refused. So it is true for most timeouts, a
+    /// cancellation, a lost answer and the program's own errors. If it is true, retry only a request that is safe to
+    /// repeat, such as one with a request id.
     ///
     /// It describes the call that first threw the error. It says nothing about earlier attempts, or about the work of
     /// a handler that passes on the error of another call.
@@ -25,7 +25,8 @@ extension AskError: EffectEvidence {
         case .selfCall: true
         // A handler may have changed its state before it forwarded the request.
         case .noProcess, .mailboxFull: false
-        case .timeout, .stopped, .restarted, .unanswered: false
+        case .timeout(let ask): ask?.isRefused == true
+        case .stopped, .restarted, .unanswered: false
         }
     }
 }

@@ -47,6 +47,8 @@ public struct LogLine: Hashable, Sendable {
         self.fields["event"] = event
     }
 
+    var event: String { fields["event"] ?? "" }
+
     fileprivate func from(system name: String) -> LogLine {
         var line = self
         line.fields["system"] = name

@@ -1,3 +1,4 @@
+internal import ConclaveCollections
 internal import Synchronization
 
 /// A directory that maps each name to one actor, which may have several names.
@@ -31,13 +32,22 @@ public final class Registry: @unchecked Sendable {
         let message: ObjectIdentifier
     }
 
+    /// A named group retains itself while it has members, and its topic does while it has subscribers.
+    private struct NamedGroup {
+        weak var group: Shared?
+        /// It may outlive the group.
+        weak var changes: Shared?
+    }
+
     /// The names in each shard's cache. Further ones are slower to look up, and take no more memory.
     private static var cacheLimit: Int { 3000 }
+    /// About what an empty group takes.
+    private static var groupBytes: Int { 512 }
 
     /// Caches what `lookup` has found.
     private let lock = ShardedLock(cache: [String: (cell: ActorCell, messageType: Any.Type)]())
     @exclusivity(unchecked) private var entries: [String: Entry] = [:]
-    @exclusivity(unchecked) private var groups: [GroupKey: Shared] = [:]
+    @exclusivity(unchecked) private var groups: [GroupKey: NamedGroup] = [:]
 
     init() {}
 
@@ -83,22 +93,43 @@ public final class Registry: @unchecked Sendable {
     /// All names, sorted.
     public var names: [String] { lock.read { _ in entries }.filter(\.value.isVisible).keys.sorted() }
 
-    /// Returns the group with this name and message type, which is created on first use and never removed.
+    /// Returns the group with this name and message type, which is created on first use.
+    ///
+    /// A group takes no memory once it has no members, no subscribers of its changes, and no references.
     @inlinable
     public func group<Message>(_ name: String, of message: Message.Type = Message.self) -> Group<Message> {
-        unsafeDowncast(group(name, message) { Group<Message>() }, to: Group<Message>.self)
+        unsafeDowncast(findGroup(name, message) ?? addGroup(name, of: message), to: Group<Message>.self)
     }
 
     @usableFromInline
-    func group(_ name: String, _ message: Any.Type, make: () -> Shared) -> Shared {
+    func findGroup(_ name: String, _ message: Any.Type) -> Shared? {
         let key = GroupKey(name: name, message: ObjectIdentifier(message))
-        if let group = lock.read({ _ in groups[key] }) { return group }
-        let made = make()
+        return lock.read { _ in groups[key]?.group }
+    }
+
+    @usableFromInline
+    func addGroup<Message>(_ name: String, of message: Message.Type) -> Shared {
+        let key = GroupKey(name: name, message: ObjectIdentifier(message))
         return lock.write {
-            if let group = groups[key] { return group }
-            groups[key] = made
-            return made
+            if let group = groups[key]?.group { return group }
+            let changes =
+                groups[key]?.changes.map { unsafeDowncast($0, to: Topic<GroupChange<Message>>.self) }
+                ?? Topic(whenFreed: { [weak self] in self?.removeGroup(key) })
+            let group = Group(changes: changes, keepsItself: true)
+            groups[key] = NamedGroup(group: group, changes: changes)
+            return group
         }
+    }
+
+    private func removeGroup(_ key: GroupKey) {
+        // Another thread may have made a new group with this name. Its topic is released outside the lock.
+        _ = lock.write { () -> Shared? in
+            if let changes = groups[key]?.changes { return changes }
+            groups[key] = nil
+            groups.shrinkIfSparse()
+            return nil
+        }
+        MemoryReturn.recordFreed(bytes: Self.groupBytes)
     }
 
     // MARK: Adding and removing

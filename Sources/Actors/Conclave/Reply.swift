@@ -87,6 +87,9 @@ public struct Reply<Value>: Sendable {
     ///
     /// Pass it as the `timeout` of an ask that this reply depends on. That ask then ends when its result is useless.
     public var remainingTime: Duration { token.promise.remainingTime }
+
+    /// `remainingTime`, and the ask's whole timeout.
+    package var times: (remaining: Duration, timeout: Duration) { token.promise.times }
 }
 
 extension Reply where Value == Void {

@@ -22,11 +22,18 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     private var isFinished = false
     /// Lets publishers skip making an event when there are no subscribers.
     private let subscribers = Atomic<Int>(0)
+    private let whenFreed: (@Sendable () -> Void)?
+    /// This topic, while it has subscribers and `whenFreed`.
+    private var kept: Topic?
 
     /// A topic without subscribers.
-    public init() {}
+    public init() { whenFreed = nil }
+
+    /// Makes a topic that lives as long as it has subscribers.
+    init(whenFreed: @escaping @Sendable () -> Void) { self.whenFreed = whenFreed }
 
     deinit {
+        whenFreed?()
         // Actors may outlive the topic.
         for subscriber in entries.all { subscriber.actor?.watch.cancel() }
         // Avoids recursive release, because a subscriber's closure may own another topic.
@@ -138,7 +145,7 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         guard let ended, case let actor = ended.watch.target.resolved,
             actor.header.pointee.isTerminated.load(ordering: .acquiring), case .shutdown = actor.exitReason
         else { return }
-        missed.add(actor) { [prepare = ended.prepare] in prepare($0, false) != nil }
+        missed.add(actor, keeping: self) { [prepare = ended.prepare] in prepare($0, false) != nil }
     }
 
     /// Ends the actor's subscriptions, though it may still receive events that were already published.
@@ -182,7 +189,9 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         // Retains `buffer` until the end of the subscription, so that its identity stays unique.
         continuation.onTermination = { [weak self, buffer] termination in
             self?.set(nil, id)
-            if termination == .cancelled, let reader = buffer.reader, reader.isMailEnding { self?.missed.add(reader) }
+            if termination == .cancelled, let reader = buffer.reader, reader.isMailEnding {
+                self?.missed.add(reader, keeping: self)
+            }
         }
         // Check after adding the subscriber, because an earlier `finish` could not have ended this sequence.
         if lock.withLock({ isFinished }) { continuation.finish() }
@@ -225,6 +234,8 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
         if subscriber?.isUnowned == true { unownedCount += 1 }
         unownedCount -= removed.count { $0?.isUnowned == true }
         subscribers.store(entries.count, ordering: .releasing)
+        // The caller has a reference too, so this frees nothing under the lock.
+        if whenFreed != nil { kept = entries.count > 0 ? self : nil }
         lock.unlock()
         for subscriber in removed { subscriber?.actor?.watch.cancel() }
     }

@@ -24,6 +24,37 @@ import Testing
         #expect(system.registry.names == [])
     }
 
+    @Test("a named group lives only while it has a member or a reference")
+    func groupIsFreed() async throws {
+        let system = ActorSystem("registry")
+        let member = try system.spawn { Puppet() }
+        func room() -> Group<Puppet.Message> { system.registry.group("room") }
+        weak var group: Group<Puppet.Message>?
+        weak var changes: Topic<GroupChange<Puppet.Message>>?
+        do {
+            let joined = room()
+            joined.join(member)
+            group = joined
+            changes = joined.changes
+        }
+        #expect(group != nil && room().members == [member])
+        room().leave(member)
+        #expect(group == nil && changes == nil)
+        await system.shutdown()
+    }
+
+    @Test("a subscriber of an empty named group learns of a later member")
+    func subscriberOfEmptyGroup() async throws {
+        let system = ActorSystem("registry")
+        let member = try system.spawn { Puppet() }
+        func room() -> Group<Puppet.Message> { system.registry.group("room") }
+        var changes = room().changes.events().makeAsyncIterator()
+        room().join(member)
+        guard case .joined(let joined) = await changes.next() else { throw Planned() }
+        #expect(joined == member)
+        await system.shutdown()
+    }
+
     @Test("each worker that has found a name sees it pass to the next actor", .proves("name-1"))
     func nameChangesHands() async throws {
         let system = ActorSystem("names", workers: 4)

@@ -32,13 +32,12 @@ struct WaitingLine<Waiter> {
 
     var all: [Waiter] { (0..<places.count).compactMap { places[$0].waiter } }
 
+    /// Nil if the waiter is not queued.
+    subscript(ticket: Ticket) -> Waiter? { offset(of: ticket).flatMap { places[$0].waiter } }
+
     /// Returns nil if the waiter is not queued.
     mutating func leave(_ ticket: Ticket) -> Waiter? {
-        guard places.count > 0, places[0].ticket <= ticket else { return nil }
-        // Usually the tickets have no gaps.
-        var offset = Int(min(ticket - places[0].ticket, UInt64(places.count - 1)))
-        if places[offset].ticket > ticket { offset = (0..<offset).partitioningIndex { places[$0].ticket >= ticket } }
-        guard places[offset].ticket == ticket, let waiter = places[offset].waiter else { return nil }
+        guard let offset = offset(of: ticket), let waiter = places[offset].waiter else { return nil }
         places[offset].waiter = nil
         emptyPlaces += 1
         trim()
@@ -56,6 +55,14 @@ struct WaitingLine<Waiter> {
             _ = places.popFirst()
             emptyPlaces -= 1
         }
+    }
+
+    private func offset(of ticket: Ticket) -> Int? {
+        guard places.count > 0, places[0].ticket <= ticket else { return nil }
+        // Usually the tickets have no gaps.
+        var offset = Int(min(ticket - places[0].ticket, UInt64(places.count - 1)))
+        if places[offset].ticket > ticket { offset = (0..<offset).partitioningIndex { places[$0].ticket >= ticket } }
+        return places[offset].ticket == ticket ? offset : nil
     }
 
     private mutating func removeEmptyPlaces() {

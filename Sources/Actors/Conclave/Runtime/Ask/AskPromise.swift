@@ -44,7 +44,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     @exclusivity(unchecked) private final var request: CapacityWaiter?
     /// Fired when the ask fails. See `onFailure`. Retained. Releasing and acquiring: it publishes the notice.
     /// The thread sanitizer cannot see the ordering of an `AtomicLazyReference` in a debug build.
-    private final let failureNotice = Atomic<Unmanaged<TimerEntry>?>(nil)
+    private final let failureNotice = Atomic<Unmanaged<AskNotice>?>(nil)
 
     /// Stored by the thread that settles the ask, before it calls `conclude`.
     @exclusivity(unchecked) final var outcome: AskOutcome?
@@ -137,7 +137,11 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         finishAccess()
     }
 
-    final var timeoutError: AskError { .timeout(ask: FailedAsk(asked, timeout: .nanoseconds(timeoutNanoseconds))) }
+    /// Asks the request's queue, if it has one, whether the request has started.
+    final var timeoutError: AskError {
+        let isRefused = failureNotice.load(ordering: .acquiring)?.takeUnretainedValue().refuse() ?? false
+        return .timeout(ask: FailedAsk(asked, timeout: .nanoseconds(timeoutNanoseconds), isRefused: isRefused))
+    }
 
     @usableFromInline
     final var isPending: Bool { phase.load(ordering: .relaxed) < Phase.settled }
@@ -155,6 +159,12 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 
     /// Adds this ask to an `AskError` that names none.
     func named(_ error: any Error) -> any Error {
+        if let refusal = error as? TooLate {
+            guard isPending else { return AskError.timeout }
+            defer { finishAccess() }
+            let isRefused = refusal.queue == ObjectIdentifier(asked)
+            return AskError.timeout(ask: FailedAsk(asked, timeout: times.timeout, isRefused: isRefused))
+        }
         guard isPending, let error = error as? AskError else { return error }
         defer { finishAccess() }
         // A durable call has a timer of its own, with the ask's deadline. The timers' lock orders the read.
@@ -169,13 +179,13 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     final func end(throwing error: any Error) -> Bool { settle(with: .failure(error)) }
 
     /// Fires `notice` if the ask fails, before the asker learns of it. May fire it twice. Call this at most once.
-    final func onFailure(_ notice: TimerEntry) {
+    final func onFailure(_ notice: AskNotice) {
         let retained = Unmanaged.passRetained(notice)
         let isFirst = failureNotice.compareExchange(expected: nil, desired: retained, ordering: .releasing).exchanged
         if !isFirst { retained.release() }
         // Sequentially consistent: either this thread sees that the ask is settled, or `settle` sees the notice.
         atomicMemoryFence(ordering: .sequentiallyConsistent)
-        if !isPending { notice.fire() }
+        if !isPending { notice.fire(at: asked) }
     }
 
     /// Settles the ask without an outcome. Returns false if it was already settled.
@@ -187,7 +197,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 
     private final func fireFailureNotice() {
         atomicMemoryFence(ordering: .sequentiallyConsistent)  // see `onFailure`
-        failureNotice.load(ordering: .acquiring)?.takeUnretainedValue().fire()
+        failureNotice.load(ordering: .acquiring)?.takeUnretainedValue().fire(at: asked)
     }
 
     private final func settle(with outcome: AskOutcome) -> Bool {
@@ -235,14 +245,18 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     @inline(__always) @discardableResult
     final func withdrawRequest() -> Bool { request.map { asked.withdraw($0) } ?? false }
 
-    /// The time until the timeout; zero once the ask is settled.
-    final var remainingTime: Duration {
-        guard isWanted else { return .zero }
+    /// The time until the timeout, and the whole timeout. Both are zero once the ask is settled.
+    final var times: (remaining: Duration, timeout: Duration) {
+        guard isWanted else { return (.zero, .zero) }
         defer { finishAccess() }
-        let deadline = system._withUnsafeGuaranteedRef { $0.timers.deadline(of: self) }
-        guard let deadline else { return (self as? AwaitedAsk)?.timeoutBeforeTimer ?? .zero }
-        return .nanoseconds(deadline - min(deadline, asked.now))
+        guard let deadline = system._withUnsafeGuaranteedRef({ $0.timers.deadline(of: self) }) else {
+            let timeout = (self as? AwaitedAsk)?.timeoutBeforeTimer ?? .zero
+            return (timeout, timeout)
+        }
+        return (.nanoseconds(deadline - min(deadline, asked.now)), .nanoseconds(timeoutNanoseconds))
     }
+
+    final var remainingTime: Duration { times.remaining }
 
     /// Best called by the asker, so that the shard of its timer stays with its processor.
     final func cancelTimer() {

@@ -15,7 +15,9 @@ final class MissedEvents: Sendable {
     var isEmpty: Bool { !hasTraces.load(ordering: .relaxed) }
 
     /// Does nothing unless a shutdown is stopping the actors. Clients come and go, so their actors leave no trace.
-    func add(_ actor: ActorCell, isWanted: Filter? = nil) {
+    ///
+    /// - Parameter owner: lives as long as the trace. A named group would otherwise end with its last member.
+    func add(_ actor: ActorCell, keeping owner: (any AnyObject & Sendable)? = nil, isWanted: Filter? = nil) {
         guard actor.system.isShutdownCalled, actor.proxy == nil, actor.finishesMail, actor.isOfProgram,
             !(actor.parent?.header.pointee.runtime is any ClientHost.Type), let root = actor.system.root,
             root.isEndingChildren
@@ -25,7 +27,10 @@ final class MissedEvents: Sendable {
             defer { traces.append((actor, isWanted)) }
             return traces.last?.actor.system !== root.system
         }
-        if isFirst { CallbackWatch(target: root, comesFirst: true) { _ in self.forget(root.system) }.begin() }
+        guard isFirst else { return }
+        CallbackWatch(target: root, comesFirst: true) { _ in
+            withExtendedLifetime(owner) { self.forget(root.system) }
+        }.begin()
     }
 
     private func forget(_ system: ActorSystem) {

@@ -70,7 +70,9 @@ extension ActorSystem {
     /// Publishes an event and prints it for the operator, even without subscribers.
     func publishAndPrint(_ event: @autoclosure () -> SystemEvent, peer: String? = nil) {
         if logLines.output == .standardError, endReport.mayPrint() {
-            FailureLog.shared.print { [event = event(), name] in event.failureLine(in: name, peer: peer) }
+            FailureLog.shared.print(.init(name: "actorFailed")) { [event = event(), name] in
+                event.failureLine(in: name, peer: peer)
+            }
         }
         publish(event(), peer: peer)
     }

@@ -9,8 +9,8 @@ internal import Dispatch
 /// system.onLog { print("\($0.level): \($0.text)") }
 /// ```
 ///
-/// Each failure is one line. Actors never wait for the output. The process prints at most ten lines per second, and
-/// then the number of lines left out. Warnings take at most five of them. A failed start is not printed if `spawn`
+/// Each failure is one line. Actors never wait for the output. In one second, the process prints at most ten failures
+/// and five warnings of each kind, and then the number of lines left out. A failed start is not printed if `spawn`
 /// throws its error. A shutdown prints at most ten lines about actors, and the number of the others.
 public enum FailureOutput: Sendable {
     case standardError
@@ -51,7 +51,7 @@ struct LineLimit {
     private var waiting = 0
     private var unprinted = 0
 
-    init(lines: Int = 10) { self.lines = lines }
+    init(lines: Int) { self.lines = lines }
 
     mutating func record(at now: UInt64) -> Verdict {
         if periodStart.map({ now >= $0 + Self.period }) ?? true {
@@ -74,11 +74,18 @@ struct LineLimit {
 
 /// Prints lines on standard error for all systems of the process.
 final class FailureLog: Sendable {
-    private let limit = Guarded(LineLimit())
-    /// A warning must pass both limits, so that many warnings hide no error.
-    private let warningLimit = Guarded(LineLimit(lines: 5))
-    /// This queue blocks when standard error blocks. It holds at most ten lines, two counts, the last lines of each
-    /// system, and `wholeLimitBytes`.
+    /// Lines of one kind share a limit, so that a flood of them hides no other kind.
+    struct Kind: Hashable {
+        /// Written in the library's code, so the number of kinds is limited.
+        let name: String
+        var isWarning = false
+
+        fileprivate var limit: LineLimit { LineLimit(lines: isWarning ? 5 : 10) }
+    }
+
+    private let limits = Guarded<[Kind: LineLimit]>([:])
+    /// This queue blocks when standard error blocks. It holds at most ten lines and one count of each kind, the last
+    /// lines of each system, and `wholeLimitBytes`.
     private let queue = DispatchQueue(label: "conclave.failures")
     /// The size of the lines of `printWhole` that wait.
     private let wholeBytes = Guarded(0)
@@ -93,20 +100,16 @@ final class FailureLog: Sendable {
         return FailureLog()
     }()
 
-    func print(isWarning: Bool = false, _ makeLine: @escaping @Sendable () -> String) {
-        if isWarning, case .count(let delay) = warningLimit.withLock({ $0.record(at: MonotonicClock.now) }) {
-            return printCount(ofWarnings: true, after: delay)
-        }
-        switch limit.withLock({ $0.record(at: MonotonicClock.now) }) {
+    func print(_ kind: Kind, _ makeLine: @escaping @Sendable () -> String) {
+        switch limits.withLock({ $0[kind, default: kind.limit].record(at: MonotonicClock.now) }) {
         case .print:
             queue.async { [self] in
                 Self.write(makeLine())
-                limit.withLock { $0.recordPrinted() }
-                if isWarning { warningLimit.withLock { $0.recordPrinted() } }
+                limits.withLock { $0[kind]?.recordPrinted() }
             }
-        case .count(let delay):
-            if isWarning { warningLimit.withLock { $0.recordPrinted() } }
-            printCount(ofWarnings: false, after: delay)
+        case .count(let delay?):
+            queue.asyncAfter(deadline: .now() + .nanoseconds(Int(clamping: delay))) { self.printCount(of: kind) }
+        case .count(nil): break
         }
     }
 
@@ -126,19 +129,12 @@ final class FailureLog: Sendable {
         return true
     }
 
-    private func printCount(ofWarnings: Bool, after delay: UInt64?) {
-        guard let delay else { return }
-        queue.asyncAfter(deadline: .now() + .nanoseconds(Int(clamping: delay))) {
-            self.printCount(ofWarnings: ofWarnings)
-        }
-    }
-
     /// Prints a line regardless of the limit. Only for the few lines that sum up the shutdown of a system.
     func printLast(_ text: String, in system: String) { queue.async { Self.write("conclave: \(system): \(text)") } }
 
-    private func printCount(ofWarnings: Bool) {
-        let count = ofWarnings ? warningLimit.withLock { $0.takeUnprinted() } : limit.withLock { $0.takeUnprinted() }
-        if count > 0 { Self.write("conclave: \(count) more \(ofWarnings ? "warnings" : "failures") were not printed") }
+    private func printCount(of kind: Kind) {
+        guard let count = limits.withLock({ $0[kind]?.takeUnprinted() }), count > 0 else { return }
+        Self.write("conclave: \(count) more \(kind.isWarning ? "warnings" : "failures") were not printed")
     }
 
     /// Runs `body` after one period, or when the process exits. It replaces an earlier `body` of the same owner.
@@ -158,7 +154,7 @@ final class FailureLog: Sendable {
             for body in postponed.withLock({ exchange(&$0, with: [:]) }).values { body() }
             // Behind the lines that those have added.
             queue.async { [self] in
-                for ofWarnings in [false, true] { printCount(ofWarnings: ofWarnings) }
+                for kind in limits.withLock({ Array($0.keys) }) { printCount(of: kind) }
                 isDone.signal()
             }
         }

@@ -27,8 +27,9 @@ package final class SystemLog: Sendable {
 
     var printsLines: Bool { output == .standardError && !isReplaced.load(ordering: .relaxed) }
 
-    package func publish(_ line: LogLine) {
-        print(line)
+    /// - Parameter kind: tells apart the lines of one event, for the limit on their rate.
+    package func publish(_ line: LogLine, kind: @autoclosure () -> String? = nil) {
+        print(line, kind: kind())
         entries.publish(.line(line))
     }
 
@@ -59,13 +60,15 @@ package final class SystemLog: Sendable {
         entries.publish(.line(line))
         guard output == .standardError, line.level >= .warning else { return }
         if isLast { return FailureLog.shared.printLast(line.text.forLog, in: system) }
-        FailureLog.shared.print { [system] in line.text.failureLine(in: system, limitScalars: 4000) }
+        FailureLog.shared.print(.init(name: line.event)) { [system] in
+            line.text.failureLine(in: system, limitScalars: 4000)
+        }
     }
 
     /// Prints a warning or an error, unless the program has its own log.
-    func print(_ line: LogLine) {
+    func print(_ line: LogLine, kind: @autoclosure () -> String? = nil) {
         guard line.level >= .warning, printsLines else { return }
-        FailureLog.shared.print(isWarning: line.level < .error) { [system] in
+        FailureLog.shared.print(.init(name: kind() ?? line.event, isWarning: line.level < .error)) { [system] in
             // The line may have a key before an error of 1,000 bytes.
             line.text.failureLine(in: system, limitScalars: 4000)
         }

@@ -13,6 +13,8 @@ package struct ActorHandle: Hashable, Sendable {
     package static func == (a: Self, b: Self) -> Bool { a.cell === b.cell }
     package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(cell)) }
 
+    package var identity: ObjectIdentifier { ObjectIdentifier(cell) }
+
     /// The actor whose handler or hook is calling.
     package static var current: ActorHandle? { ActorCell.caller.map { ActorHandle($0) } }
 

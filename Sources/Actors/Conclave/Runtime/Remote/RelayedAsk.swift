@@ -34,7 +34,7 @@ private final class RelayedAsk<Value>: AskPromise, @unchecked Sendable {
     }
 
     /// The asker's server names the ask.
-    override func named(_ error: any Error) -> any Error { error }
+    override func named(_ error: any Error) -> any Error { error is TooLate ? AskError.timeout : error }
 
     override func fire() { finish(.expired) }
 

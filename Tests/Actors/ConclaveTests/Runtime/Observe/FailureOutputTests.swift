@@ -104,6 +104,22 @@ import Testing
             #expect(lines.contains("bank: the system ends with all its actors: /alice was restarted too often\n"))
         }
 
+        @Test("a flood of one kind of line hides no other kind", .proves("observe-2"))
+        func kinds() async throws {
+            let printed = try await #require(processExitsWith: .success, observing: [\.standardErrorContent]) {
+                let system = ActorSystem("bank")
+                for level in [LogLine.Level.warning, .error] {
+                    for _ in 0..<1000 { system.logLines.publish(LogLine(level, "flood", event: "flood")) }
+                }
+                system.logLines.publish(LogLine(.warning, "rare warning", event: "rare"))
+                system.logLines.publish(LogLine(.error, "rare error", event: "rare"))
+                Self.waitForOutput()
+            }
+            let text = String(decoding: printed.standardErrorContent, as: UTF8.self)
+            #expect(text.contains("rare warning") && text.contains("rare error"))
+            #expect(text.contains("more warnings were not printed") && text.contains("more failures were not printed"))
+        }
+
         @Test("actors continue while standard error is blocked", .proves("observe-2"))
         func blockedOutput() async {
             await #expect(processExitsWith: .success) {
@@ -148,7 +164,7 @@ import Testing
 
     @Test("at most ten lines are printed per second, and the rest are counted", .proves("observe-2"))
     func limit() {
-        var limit = LineLimit()
+        var limit = LineLimit(lines: 10)
         let second: UInt64 = 1_000_000_000
         func verdicts(_ count: Int, at now: UInt64) -> [String] {
             (0..<count).map { _ in
