@@ -63,6 +63,39 @@ extension Loopback {
             withExtendedLifetime(others) {}
         }
 
+        @Test("beyond their limit, a frame waits until another is finished or has stalled", arguments: [false, true])
+        func unfinishedFrames(othersStall: Bool) async throws {
+            let hooks = Hooks(received: { connection, _, _ in try connection.send([1]) })
+            let server = try HookServer(hooks, readAheadBytes: 0, system: system)
+            var clients: [RawClient] = []
+            var actors: [ActorRef<Code>] = []
+            var counts: [Int] = []
+            for index in 0..<3 {
+                let (client, actor) = try await server.connect()
+                client.socket.shrinkBuffers()
+                await actor.inspect { connection in
+                    connection.socket?.shrinkBuffers()
+                    connection.framing = .lengthPrefix(limitBytes: 4 << 20)
+                }
+                _ = send([0, 64, 0, 0], on: client.socket)
+                counts.append(index < 2 ? client.write(3 << 20) : client.write(3 << 20, timeout: .milliseconds(300)))
+                clients.append(client)
+                actors.append(actor)
+            }
+            #expect(counts[0] == 3 << 20 && counts[1] == 3 << 20 && counts[2] < 1 << 20)
+            // The first period has had input, and the second has none.
+            for _ in 0..<(othersStall ? 2 : 0) {
+                await takeTurns((clients[0], actors[0]))
+                clock.advance(by: .seconds(10))
+            }
+            for index in othersStall ? [2] : [0, 2] {
+                clients[index].write(4 << 20 - counts[index])
+                #expect(clients[index].read(1) == 1)
+            }
+            await shutdown()
+            withExtendedLifetime(clients) {}
+        }
+
         @Test("a listener warns once a minute that the shared limit makes clients wait")
         func warning() async throws {
             let lines = Inbox<String>()

@@ -92,7 +92,8 @@ extension Listener where Accepted: ConnectionActorBehavior {
     ///   - outputLimitBytes: ``Connection/send(_:)`` throws while a connection has this many unsent bytes.
     ///   - readAheadLimitBytes: while a client does not read, its connection reads ahead up to `outputLimitBytes`. The
     ///     connections share this limit for that, and two at a time may exceed it. It must not be negative, and `.max`
-    ///     means no shared limit. Nil means 32 MiB, or twice the output limit if that is more.
+    ///     means no shared limit. Nil means 32 MiB, or twice the output limit if that is more. The unfinished
+    ///     frames of a ``Framing`` share twice this limit in the same way.
     ///   - connectionOptions: for each connection's actor, such as a bounded mailbox. The actor is always temporary and
     ///     not significant, so the options about restarts have no effect.
     ///   - onEvent: called on the listener's actor when a connection is not served. Must not block.
@@ -135,6 +136,8 @@ extension Listener where Accepted: ConnectionActorBehavior {
         let group = ClosingSockets.Group()
         let sharedBytes = readAheadLimitBytes ?? ReadAheadBudget.defaultLimitBytes(outputLimitBytes: outputLimitBytes)
         let budget = ReadAheadBudget(limitBytes: sharedBytes)
+        let frameBytes = min(sharedBytes, .max / 2) * 2
+        let frames = ReadAheadBudget(limitBytes: frameBytes, stepBytes: FrameShare.stepBytes)
         let log = ListenerLog()
         self.init(socket, maximumConnections, [], events, onEvent) { accepted, system in
             let events = try events ?? system.socketEvents()
@@ -144,6 +147,7 @@ extension Listener where Accepted: ConnectionActorBehavior {
             connection.resource.driver.withLock { driver in
                 driver.closingGroup = group
                 driver.readAheadShare = ReadAheadBudget.Share(of: budget)
+                driver.frameShare = FrameShare(of: frames)
                 driver.listenerLog = log
             }
             return try makeActor(connection)

@@ -18,6 +18,8 @@ package enum LinkFailure: Error, Sendable {
     case silent
     /// The other side sent something where the protocol expects nothing.
     case unexpectedBytes
+    /// The unfinished frames of other connections have used up their memory.
+    case tooManyUnfinishedFrames
     case moved
     case stopped
 
@@ -44,6 +46,7 @@ extension LinkFailure: CustomStringConvertible {
         case .timeout: "no answer: the server or the network is down, or slower than an election"
         case .silent: "no answer on an open connection"
         case .unexpectedBytes: "bytes where none are expected"
+        case .tooManyUnfinishedFrames: "a long frame, while those of other connections are unfinished"
         case .moved: "the peer has moved"
         case .stopped: "this side stopped"
         }

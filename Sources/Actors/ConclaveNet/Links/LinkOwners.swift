@@ -51,6 +51,8 @@ package struct AcceptedPeer: Sendable {
     package var receive: @Sendable (UnsafeRawBufferPointer) throws -> Void
     /// Called while a frame arrives that takes long. See `ProgressNotice`.
     package var bytesArrived: @Sendable () -> Void = {}
+    /// Takes the change in the size of the connection's unfinished frame. False closes the connection.
+    package var holdsUnfinished: @Sendable (_ addedBytes: Int, _ ownBytes: Int) -> Bool = { _, _ in true }
     /// Called once, when the connection ends or its actor stops.
     package var closed: @Sendable () -> Void = {}
 

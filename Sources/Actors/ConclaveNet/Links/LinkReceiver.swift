@@ -6,7 +6,7 @@ struct LinkReceiver {
     /// The pieces of an incomplete frame. Invariant: at most the codec's `maximumSizeBytes`.
     private var pieces: [UInt8] = []
 
-    var hasPieces: Bool { !pieces.isEmpty }
+    var pieceBytes: Int { pieces.count }
 
     /// Passes each complete frame to `receive`, whose bytes are valid only during the call. Frames before a bad one are
     /// delivered.

@@ -62,6 +62,9 @@ package struct PeerConnection: Behavior {
     /// The peer's introduction, once it has arrived.
     private var offered: [UInt8]?
     private var receiver = LinkReceiver()
+    /// See `AcceptedPeer.holdsUnfinished`. A short frame does not count.
+    private var countedBytes = 0
+    private static let uncountedBytes = 64 << 10
     private var progress: ProgressNotice
 
     package init(
@@ -115,7 +118,7 @@ package struct PeerConnection: Behavior {
 
     package mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         configuration.unproven?.remove(context.myself)
-        if case .open(let peer) = state { peer.closed() }
+        releasePeer()
         io.close()
     }
 
@@ -149,11 +152,27 @@ package struct PeerConnection: Behavior {
         if Greeting.begins(io.received.bytes) { return readRefusal(context) }
         let mark: UInt64?
         do { mark = try receiver.read(&io.received, codec, peer.receive) } catch { return end(error, context) }
-        let isIncomplete = receiver.hasPieces || io.hasPartialInput
+        guard count(unfinishedBytes: receiver.pieceBytes + io.received.count, of: peer) else {
+            return end(.tooManyUnfinishedFrames, context)
+        }
+        let isIncomplete = receiver.pieceBytes > 0 || io.hasPartialInput
         if progress.isDue(isTransferring: isIncomplete, at: context.now.nanoseconds) { peer.bytesArrived() }
         guard let mark else { return }
         _ = codec.append(mark: mark, to: &io.outgoing)
         do { try io.flush() } catch { end(.socket(error), context) }
+    }
+
+    /// Returns false if the connection may not hold that much.
+    private mutating func count(unfinishedBytes: Int, of peer: AcceptedPeer) -> Bool {
+        let bytes = unfinishedBytes > Self.uncountedBytes ? unfinishedBytes : 0
+        let addedBytes = bytes - exchange(&countedBytes, with: bytes)
+        return addedBytes == 0 || peer.holdsUnfinished(addedBytes, bytes)
+    }
+
+    private mutating func releasePeer() {
+        guard case .open(let peer) = state else { return }
+        _ = count(unfinishedBytes: 0, of: peer)
+        peer.closed()
     }
 
     private mutating func readFirstBytes(
@@ -270,7 +289,7 @@ package struct PeerConnection: Behavior {
 
     private mutating func end(_ failure: LinkFailure, _ context: borrowing Context<Message>) {
         if case .ended = state { return }
-        if case .open(let peer) = state { peer.closed() }
+        releasePeer()
         state = .ended
         io.close()
         owner.connectionEnded(offered, io.encryptionFailure.map(LinkFailure.encryption) ?? failure)

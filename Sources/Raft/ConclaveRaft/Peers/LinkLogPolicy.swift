@@ -123,7 +123,8 @@ package struct LinkLogPolicy: Sendable {
             links[peer] = .lost
             return .tlsFailed(peer, error)
         case .unresolved: hasNewCause = unresolved.insert(peer).inserted
-        case .closed, .socket, .badFrame, .badPayload, .timeout, .silent, .unexpectedBytes: hasNewCause = false
+        case .closed, .socket, .badFrame, .badPayload, .timeout, .silent, .unexpectedBytes, .tooManyUnfinishedFrames:
+            hasNewCause = false
         }
         return markDown(peer, failure, now) ?? (hasNewCause ? .stillDown : nil)
     }
@@ -157,7 +158,8 @@ package struct LinkLogPolicy: Sendable {
             let isNew =
                 if let peer { allows(error, of: peer, isInbound: true, now) } else { allows(.anonymousTLS, now) }
             return isNew ? .closed(peer, failure) : nil
-        case .badFrame, .badPayload, .unexpectedBytes: return allows(.frame(peer), now) ? .closed(peer, failure) : nil
+        case .badFrame, .badPayload, .unexpectedBytes, .tooManyUnfinishedFrames:
+            return allows(.frame(peer), now) ? .closed(peer, failure) : nil
         case .closed, .socket, .unresolved, .timeout, .silent, .moved, .stopped: return nil
         }
         return allows(.refusal(refusal), now) ? .refused(refusal) : nil

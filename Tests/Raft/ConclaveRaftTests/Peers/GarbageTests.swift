@@ -45,6 +45,34 @@ extension Loopback {
             await server.stop()
         }
 
+        @Test("a long frame closes its connection while another of the same peer is unfinished")
+        func unfinishedFrames() async throws {
+            let server = try Self.server()
+            let header = Array(framesWithChecksums([[UInt8](Data(count: 40 << 20))]).prefix(12))
+            let clients = try (0..<2).map { _ in try Self.introduced(to: server) }
+            for client in clients {
+                _ = send(header, on: client.socket)
+                var sentBytes = 0
+                while sentBytes < 38 << 20, blockUntilReady(client.socket, for: .writable),
+                    case .bytes(let count) = send([UInt8](Data(count: 1 << 20)), on: client.socket)
+                { sentBytes += count }
+            }
+            guard case .tooManyUnfinishedFrames = await Self.ending(server) else {
+                Issue.record("not reported as too many frames")
+                return
+            }
+            await server.stop()
+            withExtendedLifetime(clients) {}
+        }
+
+        @Test("the unfinished frames of strangers leave each peer its memory")
+        func framesOfStrangers() {
+            let frames = UnfinishedFrames()
+            func add(_ bytes: Int, of peer: NodeID?) -> Bool { frames.add(bytes, ownBytes: bytes, of: peer) }
+            #expect(add(60 << 20, of: nil) && !add(1 << 20, of: nil))
+            #expect(add(60 << 20, of: NodeID(2)))
+        }
+
         @Test("a frame that cannot be decoded closes the connection after earlier frames")
         func badPayload() async throws {
             let server = try Self.server()
