@@ -8,6 +8,9 @@ package class Completion: @unchecked Sendable {
     // SAFETY: subclasses change only when they are finished or destroyed, by the one actor that holds them at that
     // time; messages pass them on.
 
+    /// Gets the time that the state machine takes for the request.
+    final var meter: WorkMeter?
+
     /// Reports that there is no response. Must return quickly and never block.
     package func fail(_ error: RaftError) { fatalError("Completion.fail is abstract") }
 
@@ -107,7 +110,8 @@ package final class QueryCompletion<Machine: StateMachine>: Completion, @uncheck
     }
 
     func answer(from machine: Machine) {
-        if claim?.take() == false { isFinished = true } else { succeed(machine.answer(query)) }
+        guard claim?.take() != false else { return isFinished = true }
+        succeed(meter.measure { machine.answer(query) })
     }
 
     func succeed(_ response: Machine.Response) { end(.success(response)) }

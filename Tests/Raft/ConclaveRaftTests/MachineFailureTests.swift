@@ -449,7 +449,7 @@ struct MachineFailureTests {
                 files: files,
                 snapshots: keeper,
                 status: status,
-                overdueLimitTicks: 50
+                timeoutTicks: 50
             )
         }
         func read(taking ticks: Int, deadline: UInt64) async -> Result<Int, RaftError> {
@@ -462,7 +462,9 @@ struct MachineFailureTests {
         #expect(await read(taking: 0, deadline: .max) == .success(0))
         #expect(await read(taking: 30, deadline: 50) == .failure(.overloaded))
         #expect(await read(taking: 100, deadline: 1_100) == .success(0))
-        #expect(await read(taking: 0, deadline: 1_100) == .success(0))
+        #expect(await read(taking: 0, deadline: 1_100) == .failure(.overloaded))
+        // A query that has hardly waited ends the overload.
+        for ticks in [100, 0] { #expect(await read(taking: ticks, deadline: 1_210) == .success(0)) }
         await system.shutdown()
     }
 

@@ -31,6 +31,11 @@ struct ClientActor: Behavior {
     }
 
     private let servers: [any ClientServer]
+    /// Both are indexed by `Operation.lane`.
+    private let meters: [WorkMeter]
+    private var queues = [ClientQueue(limit: SessionLimits().window), ClientQueue(limit: .max)]
+    /// The reason for a request that never leaves its queue. It follows the results of the latest attempts.
+    private var obstacle = NotDone.Reason.noLeader
     private var requests: ClientRequests
     private var waiting: [ClientRequests.ID: Waiting] = [:]
     /// The alarms, by their time.
@@ -39,9 +44,12 @@ struct ClientActor: Behavior {
     /// What this batch has brought, and `requests` does not know yet.
     private var arrived: [ClientCall] = []
     private var succeeded: [ClientRequests.ID] = []
+    /// Whether a request has left its queue since the last `admit`.
+    private var hasEndings = false
 
-    init(_ servers: [any ClientServer]) {
+    init(_ servers: [any ClientServer], clock: ActorClock) {
         self.servers = servers
+        meters = [WorkMeter(clock), WorkMeter(clock)]
         requests = ClientRequests(nodeCount: servers.count)
     }
 
@@ -51,15 +59,18 @@ struct ClientActor: Behavior {
         switch consume message {
         case .call(let call): arrived.append(call)
         case .answered(let attempt, .success(let response)):
+            obstacle = .overloaded
             end(attempt.request, .success(response), context)
             succeeded.append(attempt.request)
-        case .answered(let attempt, .failure(let error)): update(context) { $0.failed(attempt, error) }
+        case .answered(let attempt, .failure(let error)):
+            record(error, of: attempt.request, context)
+            update(context) { $0.failed(attempt, error) }
         case .registered(let result): update(context) { $0.registered(result) }
         case .pauseOver: update(context) { $0.pauseOver() }
         case .alarm(let time): ring(time, context)
         case .cancelled(let id):
             changes[id]?.send(.cancelled)
-            update(context) { $0.giveUp(id, isCancelled: true) }
+            giveUp(id, isCancelled: true, context)
         case .change(let id, let command, let timeout, let completion):
             change(id, command, timeout, completion, context)
         case .changeEnded(let id): changes[id] = nil
@@ -67,25 +78,82 @@ struct ClientActor: Behavior {
     }
 
     mutating func batchEnded(_ context: borrowing Context<Message>) {
-        guard !arrived.isEmpty || !succeeded.isEmpty else { return }
-        // Read after the last arrival, so that no request times out early.
-        let now = context.now.nanoseconds
-        for call in arrived {
-            call.completion.take()
-            wait(for: call, until: now.addingWithoutOverflow(call.timeout.nanoseconds), now: now, context)
+        while !arrived.isEmpty || hasEndings {
+            hasEndings = false
+            let steps = requests.advance(succeeded: succeeded, submitted: admit(context))
+            succeeded.removeAll(keepingCapacity: true)
+            perform(steps, context)
         }
-        let steps = requests.advance(succeeded: succeeded, submitted: arrived.map { ($0.id, $0.operation) })
-        arrived.removeAll(keepingCapacity: true)
-        succeeded.removeAll(keepingCapacity: true)
-        perform(steps, context)
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         arrived = []
         let last = requests.stop()
         perform(last, context)
+        for id in waiting.keys.sorted() { end(id, .failure(NotDone(.cancelled)), context) }
         if let session = requests.currentSession { servers[0].endSession(session, SessionCompletion { _ in }) }
     }
+
+    // MARK: Queues
+
+    /// Returns the requests that start now: first from the queues, and then those that have arrived.
+    private mutating func admit(_ context: borrowing Context<Message>) -> [(
+        ClientRequests.ID, ClientRequests.Operation
+    )] {
+        // Read after the last arrival, so that no request times out early.
+        let now = context.now.nanoseconds
+        let workTimes = meters.map(\.meanNanoseconds)
+        var started = [(ClientRequests.ID, ClientRequests.Operation)]()
+        started.reserveCapacity(arrived.count)
+        for lane in queues.indices {
+            while let (id, starts) = queues[lane].next(at: now, workTime: workTimes[lane]) {
+                guard let request = endWait(of: id, context) else { preconditionFailure("\(id) is no request") }
+                guard starts else {
+                    request.call.completion.end(.failure(NotDone(obstacle)))
+                    continue
+                }
+                wait(for: request.call, until: request.deadline, now: now, context)
+                started.append((id, request.call.operation))
+            }
+        }
+        for call in arrived {
+            call.completion.take()
+            let lane = call.operation.lane
+            let timeout = call.timeout.nanoseconds
+            let starts = queues[lane].add(call.id, timeout: timeout, at: now, workTime: workTimes[lane])
+            wait(for: call, until: now.addingWithoutOverflow(timeout), isQueued: !starts, now: now, context)
+            if starts { started.append((call.id, call.operation)) }
+        }
+        arrived.removeAll(keepingCapacity: true)
+        return started
+    }
+
+    private mutating func record(_ error: RaftError, of id: ClientRequests.ID, _ context: borrowing Context<Message>) {
+        switch error {
+        case .notDone(.noLeader): return obstacle = .noLeader
+        case .notDone(.diskFull): obstacle = .diskFull
+        case .notDone(.outOfMemory): obstacle = .outOfMemory
+        case .notAdmitted: break
+        default: return
+        }
+        // The command may wait until its timeout, and must not hold up the others, such as one that frees space.
+        if let call = waiting[id]?.call { leaveQueue(call, context) }
+    }
+
+    private mutating func leaveQueue(_ call: ClientCall, _ context: borrowing Context<Message>) {
+        queues[call.operation.lane].remove(call.id, at: context.now.nanoseconds)
+        hasEndings = true
+    }
+
+    private mutating func giveUp(_ id: ClientRequests.ID, isCancelled: Bool, _ context: borrowing Context<Message>) {
+        batchEnded(context)
+        guard queues.contains(where: { $0.isWaiting(id) }) else {
+            return update(context) { $0.giveUp(id, isCancelled: isCancelled) }
+        }
+        end(id, .failure(NotDone(isCancelled ? .cancelled : obstacle)), context)
+    }
+
+    // MARK: Events
 
     /// Passes an event to `requests`, after those that came before it.
     private mutating func update(
@@ -129,14 +197,15 @@ struct ClientActor: Behavior {
     private mutating func wait(
         for call: ClientCall,
         until deadline: UInt64,
+        isQueued: Bool = false,
         now: UInt64,
         _ context: borrowing Context<Message>
     ) {
-        let time = min(deadline, now + Self.attemptNanoseconds(call.operation))
+        let time = isQueued ? deadline : min(deadline, now + Self.attemptNanoseconds(call.operation))
         waiting[call.id] = Waiting(call: call, deadline: deadline, alarmAt: time)
         var alarm =
             alarms.removeValue(forKey: time)
-            ?? Alarm(timer: context.after(.nanoseconds(time - now), send: .alarm(time)))
+            ?? Alarm(timer: context.after(.nanoseconds(time - min(time, now)), send: .alarm(time)))
         alarm.requests.append(call.id)
         alarm.openCount += 1
         alarms[time] = alarm
@@ -147,9 +216,9 @@ struct ClientActor: Behavior {
         batchEnded(context)
         let now = context.now.nanoseconds
         for id in alarms.removeValue(forKey: time)?.requests ?? [] {
-            guard let request = waiting[id] else { continue }
+            guard let request = waiting[id], request.alarmAt == time else { continue }
             if request.deadline <= now {
-                update(context) { $0.giveUp(id) }
+                giveUp(id, isCancelled: false, context)
             } else {
                 wait(for: request.call, until: request.deadline, now: now, context)
                 update(context) { $0.attemptTimedOut(id) }
@@ -171,16 +240,24 @@ struct ClientActor: Behavior {
                 servers[node].registerSession(SessionCompletion { myself.send(.registered($0)) })
             case .propose(let attempt, let label, let command, let node):
                 let call = call(of: attempt)
-                attempts.append(.command(label, command, version: call.version, call.attempt(attempt, myself)))
+                attempts.append(.command(label, command, version: call.version, completion(attempt, of: call, myself)))
                 target = node
             case .read(let attempt, let node):
-                attempts.append(.query(call(of: attempt).attempt(attempt, myself)))
+                attempts.append(.query(completion(attempt, of: call(of: attempt), myself)))
                 target = node
             case .fail(let id, let failure): end(id, .failure(failure.error), context)
             case .pause(let milliseconds): context.after(.milliseconds(milliseconds), send: .pauseOver)
             }
         }
         if !attempts.isEmpty { servers[target].submit(attempts) }
+    }
+
+    private func completion(_ attempt: ClientRequests.Attempt, of call: ClientCall, _ myself: ActorRef<Message>)
+        -> Completion
+    {
+        let completion = call.attempt(attempt, myself)
+        completion.meter = meters[call.operation.lane]
+        return completion
     }
 
     private func call(of attempt: ClientRequests.Attempt) -> ClientCall {
@@ -193,13 +270,23 @@ struct ClientActor: Behavior {
         _ result: Result<any Sendable, any Error>,
         _ context: borrowing Context<Message>
     ) {
-        guard let request = waiting.removeValue(forKey: id) else { return }
+        guard let request = endWait(of: id, context) else { return }
+        leaveQueue(request.call, context)
+        request.call.completion.end(result)
+    }
+
+    private mutating func endWait(of id: ClientRequests.ID, _ context: borrowing Context<Message>) -> Waiting? {
+        guard let request = waiting.removeValue(forKey: id) else { return nil }
         if let index = alarms.index(forKey: request.alarmAt) {
             alarms.values[index].openCount -= 1
             if alarms.values[index].openCount == 0 { context.cancel(alarms.remove(at: index).value.timer) }
         }
-        request.call.completion.end(result)
+        return request
     }
+}
+
+extension ClientRequests.Operation {
+    fileprivate var lane: Int { if case .command = self { 0 } else { 1 } }
 }
 
 extension ClientRequests.Failure {

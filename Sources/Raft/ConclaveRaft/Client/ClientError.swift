@@ -18,7 +18,7 @@ public struct NotDone: Error, Hashable, Sendable {
     public enum Reason: Hashable, Sendable {
         /// No leader was found before the timeout; retrying is safe.
         case noLeader
-        /// The request timed out because too many others were waiting; retry later.
+        /// The request has waited too long behind others; retry later.
         case overloaded
         /// The command is too large for a log entry; do not retry.
         case tooLarge

@@ -128,7 +128,9 @@ final class ClientRequester: Sendable {
 
     init(_ servers: [any ClientServer], in system: ActorSystem) throws {
         // A waiting request fails with `NotDone`. If a stop sent it first, its outcome would be unknown.
-        actor = try system.spawn(options: SpawnOptions(onStop: .cancelHandler)) { ClientActor(servers) }
+        actor = try system.spawn(options: SpawnOptions(onStop: .cancelHandler)) { [clock = system.clock] in
+            ClientActor(servers, clock: clock)
+        }
     }
 
     /// Sends a request and waits for its result. Cancels it if the task is cancelled.

@@ -91,7 +91,7 @@ extension AppliedState {
             sessions.end(session)
             if let completion { unsafeDowncast(completion, to: SessionCompletion.self).succeed(session) }
         case .sessionCommand(let label):
-            let result = try applyOnce(label, command, at: index, isAwaited: completion != nil)
+            let result = try applyOnce(label, command, at: index, completion)
             guard let completion else { return }
             switch result {
             case .success(let response): succeed(completion, response, status)
@@ -105,7 +105,7 @@ extension AppliedState {
         _ label: SessionCommand,
         _ command: ArraySlice<UInt8>,
         at index: LogIndex,
-        isAwaited: Bool
+        _ completion: Completion?
     ) throws -> Result<Machine.Response, RaftError> {
         switch sessions.admit(label) {
         case .answered(let answer):
@@ -113,10 +113,11 @@ extension AppliedState {
             return Result { try Machine.decode(response: answer) }.mapError { _ in .session(.answerForgotten) }
         case .refused(let refusal): return .failure(.session(refusal))
         case .new:
-            let response = try machine.apply(command, at: index, wantsResponse: true)
+            let meter = completion?.meter
+            let response = try meter.measure { try machine.apply(command, at: index, wantsResponse: true) }
             let encoded = Machine.encode(response)
             sessions.record(encoded, of: label)
-            return onResponse?(encoded, index, isAwaited) == false ? .failure(.timeout) : .success(response)
+            return onResponse?(encoded, index, completion != nil) == false ? .failure(.timeout) : .success(response)
         }
     }
 }

@@ -57,6 +57,9 @@ struct Applier<Machine: StateMachine>: Behavior {
         var deadline: UInt64
     }
 
+    /// A state that shrinks by less returns no memory.
+    private static var leastReturnBytes: Int { 4 << 20 }
+
     private let fresh: Machine
     private(set) var state: AppliedState<Machine>
     private let files: SnapshotFiles
@@ -72,9 +75,9 @@ struct Applier<Machine: StateMachine>: Behavior {
     private var isCounting = false
     private var alarm: StateAlarm?
     private let onNearLimit: @Sendable (Int) -> Void
-    private let overdueLimitTicks: UInt64
-    /// The time spent on reads after their deadline, since the last read that was in time.
-    private var overdueTicks: UInt64 = 0
+    private var lateReads: LateReads
+    /// The largest size of the state since `MemoryReturn` last learned that it has shrunk.
+    private var peakBytes = 0
     private var waiting: [WaitingReads] = []
     /// The number of `awaitRestore` messages whose `restore` has not arrived yet.
     private var restoresDue = 0
@@ -88,7 +91,7 @@ struct Applier<Machine: StateMachine>: Behavior {
 
     /// - Parameters:
     ///   - fresh: a machine that has applied nothing, for restoring later snapshots.
-    ///   - overdueLimitTicks: how long to run reads after their deadline, before further such reads fail.
+    ///   - timeoutTicks: the time from a query's arrival at the server to its deadline.
     ///   - onNearLimit: called with the state's size when `alarm` is due.
     init(
         _ state: AppliedState<Machine>,
@@ -97,7 +100,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         snapshots: ActorRef<SnapshotMessage>,
         status: StatusCache,
         snapshotThread: SnapshotThread? = nil,
-        overdueLimitTicks: UInt64 = .max,
+        timeoutTicks: UInt64 = .max,
         copies: StateCopies<Machine>? = nil,
         alarm: StateAlarm? = nil,
         onNearLimit: @escaping @Sendable (Int) -> Void = { _ in },
@@ -109,7 +112,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         self.snapshots = snapshots
         self.status = status
         self.snapshotThread = snapshotThread
-        self.overdueLimitTicks = overdueLimitTicks
+        lateReads = LateReads(timeout: timeoutTicks)
         self.copies = copies
         self.alarm = alarm
         self.onNearLimit = onNearLimit
@@ -324,11 +327,20 @@ struct Applier<Machine: StateMachine>: Behavior {
     }
 
     private mutating func checkSize(_ context: borrowing Context<ApplierMessage>) {
-        guard alarm != nil else { return }
         let bytes = status.stateBytes
+        reportShrinking(to: bytes)
+        guard alarm != nil else { return }
         let last = state.last
         let system = context.system
         if alarm?.isDue(sizeBytes: bytes, after: last, at: system.clock.steadyNow) == true { onNearLimit(bytes) }
+    }
+
+    /// The allocator keeps the pages of deleted data until it is asked to return them.
+    private mutating func reportShrinking(to bytes: Int) {
+        peakBytes = max(peakBytes, bytes)
+        guard peakBytes - bytes >= max(Self.leastReturnBytes, peakBytes / 8) else { return }
+        MemoryReturn.recordFreed(bytes: peakBytes - bytes)
+        peakBytes = bytes
     }
 
     // MARK: Entries
@@ -381,33 +393,17 @@ struct Applier<Machine: StateMachine>: Behavior {
         for reads in ready { answer(reads.completions, by: reads.deadline) }
     }
 
-    /// Reads that are late because of one slow command still run, because their clients may wait. If the late reads are
-    /// slow themselves, the rest of them fails. Otherwise clients that time out and repeat would sustain the backlog.
     private mutating func answer(_ completions: [Completion], by deadline: UInt64) {
-        let start = status.ticks
-        if start < deadline {
-            // A local read has no deadline, and so says nothing about the backlog.
-            if deadline != .max { overdueTicks = 0 }
-            answer(completions)
-        } else {
-            for completion in completions {
-                if completion is ReadBarrier || overdueTicks + (status.ticks - start) < overdueLimitTicks {
-                    answer([completion])
-                } else {
-                    completion.fail(.overloaded)
-                }
-            }
-            overdueTicks += status.ticks - start
-        }
-    }
-
-    private func answer(_ completions: [Completion]) {
         let machine = state.machine  // otherwise copied for each query
         for completion in completions {
+            let start = status.ticks
             if type(of: completion) == ReadBarrier.self {
                 unsafeDowncast(completion, to: ReadBarrier.self).end.succeed(())
-            } else {
+            } else if lateReads.allows(deadline: deadline, at: start) || completion.isUrgent {
                 unsafeDowncast(completion, to: QueryCompletion<Machine>.self).answer(from: machine)
+                lateReads.recordEnd(deadline: deadline, from: start, to: status.ticks)
+            } else {
+                completion.fail(.overloaded)
             }
         }
     }

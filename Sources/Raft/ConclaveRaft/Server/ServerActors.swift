@@ -70,7 +70,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 snapshots: snapshotService,
                 status: status,
                 snapshotThread: thread,
-                overdueLimitTicks: max(1, options.requestTimeout.nanoseconds / options.tick.nanoseconds),
+                timeoutTicks: max(1, options.requestTimeout.nanoseconds / options.tick.nanoseconds),
                 copies: StateCopies(
                     of: machine,
                     limit: copyLimit,

@@ -29,13 +29,10 @@ package struct AvailableMemory: Equatable {
         return max(share, MemoryLimit.minimumBytes)
     }
 
-    /// The same for a server in a user's program, which needs more than its limit. A container must have one and a half
-    /// times that limit, plus 256 MiB.
+    /// The same for a server in a user's program, which needs one and a half times its limit, plus 256 MiB.
     package func shareInProgram(ofServers servers: Int) -> Int {
-        let reserveBytes = 256 << 20
-        var usable = self
-        usable.limitBytes = limitBytes.map { ($0 - reserveBytes) / 3 * 2 }
-        return usable.share(ofServers: servers, isLimitShared: false)
+        let usableBytes = min(machineBytes / servers, limitBytes ?? .max)
+        return max((usableBytes - (256 << 20)) / 3 * 2, MemoryLimit.minimumBytes)
     }
 
     /// The number of servers assumed on a machine where one joins another.

@@ -53,10 +53,10 @@ import Testing
             try options.raftOptions(on: AvailableMemory(machineBytes: 16 << 30, limitBytes: container)).memoryLimitBytes
         }
         var alone = ActorClusterOptions(directory: "")
-        #expect(try limit(alone) == 12 << 30 && limit(alone, container: 1 << 30) == 512 << 20)
+        #expect(try limit(alone) == 10_752 << 20 && limit(alone, container: 1 << 30) == 512 << 20)
         #expect(try limit(alone, container: 100 << 20) == 64 << 20)
         let peers = [NodeID(1): "a.test:1", NodeID(2): "a.test:3", NodeID(3): "b.test:1"]
-        #expect(try limit(ActorClusterOptions(id: NodeID(1), peers: peers, directory: "")) == 6 << 30)
+        #expect(try limit(ActorClusterOptions(id: NodeID(1), peers: peers, directory: "")) == (7936 << 20) / 3 * 2)
         #expect(try alone.raftOptions().memoryLimitBytes == nil, "a simulation does not depend on the machine")
         alone.memoryLimitBytes = 20 << 30
         #expect(try limit(alone) == 20 << 30)
