@@ -6,8 +6,10 @@ import ConclaveRaft
 
 extension ClientConnection {
     private static let groupedReads = 4096
-    /// A proposal that has reached this many bytes takes no more writes.
-    private static let proposalBytes = 1 << 20
+    /// What a read counts for in `shareBytes`.
+    private static let readBytes = 64
+    /// A proposal takes no more writes once it has its client's share, which is at most this.
+    private static let proposalBytes = PipelineShares.fullBytes
     /// Maximum costly writes per proposal, so that a pipeline never exceeds the budgets for replies and work.
     private static let groupedCostlyWrites = min(
         ClientLimits.replyBytes / KeyValueStore.valueSizeBytesLimit,
@@ -79,6 +81,8 @@ extension ClientConnection {
             service.onEvent(.browserRefused(address: state.address))
             ignoreInput(io)
         case .write(let write): propose(write, io, &requests)
+        // No client can get its reply.
+        case .read where isOutputLost: state.meter.outcome = .read
         case .read(let read): query(read, io, &requests)
         case .once(let label, let write):
             state.meter.outcome = .write
@@ -111,9 +115,15 @@ extension ClientConnection {
         var costlyWrites = first.isCostly ? 1 : 0
         var isMixed = false
         let isShortOfSpace = requests.isShortOfSpace
-        while batch.bytes.count < Self.proposalBytes, costlyWrites < Self.groupedCostlyWrites,
+        var mostBytes = shareBytes
+        while batch.bytes.count < mostBytes, costlyWrites < Self.groupedCostlyWrites,
             let handling = takeNextForGroup(io)
         {
+            if isOutputLost, case .read = handling {
+                state.meter.startParsed()
+                mostBytes -= 1
+                continue
+            }
             // Batches are refused as a whole, so keep deletions apart from other writes when space is short.
             guard case .write(let write) = handling, !isShortOfSpace || write.freesSpace == first.freesSpace else {
                 next = handling
@@ -153,7 +163,8 @@ extension ClientConnection {
     private mutating func query(_ first: KeyValueRead, _ io: ConnectionIO, _ requests: inout SharedRequests) {
         var group = Group(count: 1, version: state.version, reads: [first])
         state.meter.outcome = .read
-        while group.count < Self.groupedReads, let handling = takeNextForGroup(io) {
+        let mostReads = min(Self.groupedReads, shareBytes / Self.readBytes)
+        while group.count < mostReads, let handling = takeNextForGroup(io) {
             guard case .read(let read) = handling else {
                 next = handling
                 break

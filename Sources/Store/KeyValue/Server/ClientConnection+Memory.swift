@@ -15,6 +15,25 @@ extension ClientConnection {
         mayReadAhead = readAhead.update(bytes: bytes, for: client) || state.labels.isNoEvict
     }
 
+    /// The size of this client's next group of commands.
+    var shareBytes: Int { service.pipelines.bytes(hasDeparted: isOutputLost) }
+
+    /// Call this after `countReadAhead`.
+    mutating func countPipeline() {
+        var client: PipelineShares.Client?
+        if let count = inProgress?.count {
+            let isLong =
+                count > Self.shortGroupCount || activity.inputBytes - partialCommandBytes >= Self.shortInputBytes
+            client = isOutputLost ? .departed : isLong ? .pipelining : nil
+        }
+        guard client != countedAs else { return }
+        service.pipelines.add(-1, exchange(&countedAs, with: client))
+        service.pipelines.add(1, client)
+    }
+
+    private static let shortGroupCount = 64
+    private static let shortInputBytes = 4 << 10
+
     /// Pauses reading while enough input is buffered. TCP then slows the client down.
     mutating func holdBack(_ io: ConnectionIO) {
         guard input != .ended else { return }

@@ -112,6 +112,8 @@ struct ClientConnection {
     var hadMoreInput = false
     /// This client's share of `KeyValueService.countUnfinished`.
     var countedUnfinishedBytes = 0
+    /// How `PipelineShares` counts this client.
+    var countedAs: PipelineShares.Client?
     var readAhead: ReadAheadBudget.Share
     /// The last answer of `readAhead`.
     var mayReadAhead = true
@@ -189,6 +191,7 @@ struct ClientConnection {
         if input != .open { waiter?.send(.inputEnded) }
         releaseFinishedInput()
         countReadAhead()
+        countPipeline()
         if !io.outgoing.isEmpty {
             growSendQueue(io, context)
             need = .proceed
@@ -234,6 +237,7 @@ struct ClientConnection {
         waiter?.send(.end(withError: false))
         downloads?.close()
         service.countUnfinished(-countedUnfinishedBytes)
+        service.pipelines.add(-1, countedAs.take())
         _ = readAhead.update(bytes: 0, for: client)
         sendQueue.take()?.close(now: context.now.nanoseconds)
         service.connectionClosed(state.id)

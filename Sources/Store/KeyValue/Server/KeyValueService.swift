@@ -19,6 +19,7 @@ package final class KeyValueService: Sendable {
     /// See `ClientLimits.inputBytes`.
     let maximumInputBytes: Int
     let readAhead: ReadAheadBudget
+    let pipelines = PipelineShares()
     let sendQueues: SendQueueBudget
     /// Relaxed, because it guards no other data.
     private let unfinishedBytes = Atomic<Int>(0)
