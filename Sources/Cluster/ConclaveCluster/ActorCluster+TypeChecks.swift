@@ -191,6 +191,6 @@ extension FindingList.Entry {
             return finding.effect == .kept ? latest?.version == state.version : latest == state
         }
         guard let inbox = table.inbox(of: value.actor) else { return false }
-        return [inbox.mail, inbox.timers[...]].joined().contains { $0.message == value.bytes }
+        return [inbox.mail, inbox.timers].joined().contains { $0.message == value.bytes }
     }
 }

@@ -119,8 +119,8 @@ public struct ActorClusterOptions: Sendable {
     }
     /// The memory for this server's replica and log, at least 64 MiB.
     ///
-    /// With nil, the default, the servers on a machine share three quarters of its memory. In a container, the limit is
-    /// at most what the rule below allows. A simulated server has no limit by default.
+    /// With nil, the default, it is the most that the rule below allows in this server's container, or in its equal
+    /// share of the machine. A simulated server has no limit by default.
     ///
     /// Half of it is for durable actors and names. Beyond that, turns that add data fail with `limit`. From seven
     /// eighths of that half on, old request ids make space. Use the same value on all servers: the leader's applies.

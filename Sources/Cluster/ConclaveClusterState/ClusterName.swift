@@ -32,7 +32,7 @@ package struct ClusterName: Hashable, Comparable, Sendable, CustomStringConverti
     @inlinable package var count: Int { Int(low & 0xFF) }
 
     /// See `MemoryCost`.
-    @inlinable var heapBytes: Int { MemoryCost.array(max(0, count - Self.headBytes)) }
+    @inlinable package var heapBytes: Int { MemoryCost.array(max(0, count - Self.headBytes)) }
 
     package var bytes: [UInt8] {
         var bytes: [UInt8] = []

@@ -27,6 +27,8 @@ enum RepairQuestion: Equatable, Sendable {
     /// Without a revision, the body is what `value` has answered.
     case replace([UInt8], key: String, kind: KindName, revision: String?, Options)
     case delete(String, kind: String, revision: String?, Options)
+    case messages(String, kind: String, after: UInt64)
+    case drop(String, kind: String, through: UInt64?, Options)
     case remove(KindName, Options)
     /// The body is the previous answer, or empty.
     case migrate([UInt8], kind: String, Options)
@@ -47,6 +49,10 @@ enum RepairQuestion: Equatable, Sendable {
         case "/api/value":
             let query = try query(.get, "kind", "job", "key")
             self = .value(try query.required("key"), kind: try query.kind())
+        case "/api/messages":
+            let query = try query(.get, "kind", "key", "after")
+            let after = UInt64(try query.number("after", in: 0...Int.max) ?? 0)
+            self = .messages(try query.required("key"), kind: try query.required("kind"), after: after)
         case "/api/export": self = try Self.export(request)
         case "/api/follow":
             try request.require(.post)
@@ -60,7 +66,7 @@ enum RepairQuestion: Equatable, Sendable {
                 throw .badRequest("The parameter 'id' is missing.")
             }
             self = .backupPart(id, offset: try query.number("offset", in: 0...Int.max) ?? 0)
-        case "/api/send", "/api/replace", "/api/delete", "/api/remove", "/api/import", "/api/migrate":
+        case "/api/send", "/api/replace", "/api/delete", "/api/drop", "/api/remove", "/api/import", "/api/migrate":
             try request.require(.post)
             guard allowsChanges else { throw .readOnly }
             self = try Self.change(request)
@@ -94,6 +100,7 @@ enum RepairQuestion: Equatable, Sendable {
             case "/api/send": ["key"]
             case "/api/replace": ["job", "key", "revision"]
             case "/api/delete": ["key", "revision"]
+            case "/api/drop": ["key", "through"]
             case "/api/remove": ["job", "force"]
             case "/api/migrate": ["force"]
             default: ["line", "more", "replace", "force", "partial"]
@@ -114,6 +121,9 @@ enum RepairQuestion: Equatable, Sendable {
             return .replace(body, key: try query.required("key"), kind: kind, revision: query["revision"], options)
         case "/api/delete":
             return .delete(try query.required("key"), kind: kind.name, revision: query["revision"], options)
+        case "/api/drop":
+            let last = try query.number("through", in: 1...Int.max).map(UInt64.init)
+            return .drop(try query.required("key"), kind: kind.name, through: last, options)
         case "/api/remove": return .remove(kind, options)
         case "/api/migrate": return .migrate(body, kind: kind.name, options)
         default:
@@ -136,8 +146,8 @@ enum RepairQuestion: Equatable, Sendable {
 
     var isChange: Bool {
         switch self {
-        case .send, .replace, .delete, .remove, .importPart, .migrate: true
-        case .value, .export, .currentStates, .backup, .backupPart: false
+        case .send, .replace, .delete, .drop, .remove, .importPart, .migrate: true
+        case .value, .messages, .export, .currentStates, .backup, .backupPart: false
         }
     }
 }

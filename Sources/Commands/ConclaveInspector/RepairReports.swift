@@ -43,3 +43,9 @@ package struct BackupReport: Codable, Equatable, Sendable {
 package struct BackupPart: Codable, Equatable, Sendable {
     package let base64: String
 }
+
+/// The answer of `/api/messages`.
+package struct MessagePage: Codable, Sendable {
+    package let messages: [DurableRepairs.StoredMessage]
+    package let hasMore: Bool
+}

@@ -65,6 +65,9 @@ final class RepairService: Sendable {
         case .value(let key, let kind):
             let value = try await (kind.isJob ? repairs.job : repairs.state)(key, kind.name, timeout)
             return .json(ValueReport(valueJSON: value.json, revision: value.revision))
+        case .messages(let key, let kind, let after):
+            let (messages, hasMore) = try await repairs.messagePage(key, of: kind, after: after, timeout: timeout)
+            return .json(MessagePage(messages: messages, hasMore: hasMore))
         case .export(let request, let after):
             return .json(try await repairs.exportPage(request, after: after, timeout: timeout))
         case .currentStates(let kind, let after):
@@ -94,6 +97,10 @@ final class RepairService: Sendable {
         case .delete(let key, let kind, let revision, let options):
             return try await change(options) {
                 try await $0.delete(key, of: kind, revision: revision, requestID: options.request, timeout: timeout)
+            }
+        case .drop(let key, let kind, let last, let options):
+            return try await change(options) {
+                try await $0.dropMessages(key, of: kind, through: last, requestID: options.request, timeout: timeout)
             }
         case .remove(let kind, let options):
             return try await change(options) {

@@ -204,5 +204,12 @@ private enum CommentSnippets {
         try await repairs.send(#"{"pay":{"_0":5,"to":"bob"}}"#, to: "ann", of: "account", requestID: "ticket-82")
 
         try await cluster.durableRepairs.delete("17", of: "order", requestID: "ticket-83")
+
+        var last: UInt64 = 0
+        while case let page = try await repairs.messages("all", of: "audit", after: last), !page.isEmpty {
+            for message in page { print(message.json) }
+            last = page[page.count - 1].id
+        }
+        try await repairs.dropMessages("all", of: "audit", through: last, requestID: "ticket-84")
     }
 }

@@ -25,15 +25,6 @@ private struct NewVoucher: DurableBehavior, Sendable {
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
 
-/// The command blocks, and the inspector answers in tasks.
-private final class OwnThreads: TaskExecutor {
-    static let shared = OwnThreads()
-
-    func enqueue(_ job: UnownedJob) {
-        Thread.detachNewThread { job.runSynchronously(on: self.asUnownedTaskExecutor()) }
-    }
-}
-
 @Suite("conclave inspect migrate", .admitted(.realTime))
 struct MigrateCommandTests {
     private let temporary = TemporaryDirectory()
@@ -59,15 +50,7 @@ struct MigrateCommandTests {
     }
 
     private func migrate(_ words: String..., at inspector: Inspector) async throws -> String {
-        let folder = try TemporaryDirectory.created()
-        defer { withExtendedLifetime(folder) {} }
-        try Data("secret".utf8).write(to: URL(filePath: folder["password"]))
-        let line =
-            ["migrate", "voucher", "-p", "\(inspector.address.port)", "--password-file", folder["password"]] + words
-        return try await Task(executorPreference: OwnThreads.shared) {
-            var hints = ""
-            return try await runInspect(InspectOptions(ScannedArguments(line, subcommand: .inspect)), hints: &hints)
-        }.value
+        try await inspect(["migrate", "voucher"] + words, at: inspector)
     }
 
     @Test("a dry run names a plan, the run converts, and a repetition changes nothing", .proves("migration-2"))

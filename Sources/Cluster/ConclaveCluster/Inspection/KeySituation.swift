@@ -84,10 +84,9 @@ struct KeySituation: Sendable {
     var runners: [ServerProcess] { runnersOfKinds[actor.kind] ?? [] }
 
     /// Messages that were set aside, then timers, then sends.
-    var items: FlattenSequence<[ArraySlice<InboxItem>]> {
-        let timers = inbox.timers.filter { !$0.isFlagged }
-        return [inbox.unresolved.sorted { $0.id < $1.id }[...], timers[...], inbox.mail.drop(while: \.isFlagged)]
-            .joined()
+    var items: [InboxItem] {
+        let timers = Array(inbox.timers).filter { !$0.isFlagged }
+        return inbox.unresolved.sorted { $0.id < $1.id } + timers + Array(inbox.mail).drop(while: \.isFlagged)
     }
 
     /// `job`, or what data format 4 has in its place.

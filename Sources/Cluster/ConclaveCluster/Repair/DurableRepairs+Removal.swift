@@ -12,8 +12,9 @@ extension DurableRepairs {
     /// try await cluster.durableRepairs.delete("17", of: "order", requestID: "ticket-83")
     /// ```
     ///
-    /// Other messages that wait or were set aside stay, and may store the key again. The plan lists them. With a
-    /// revision, the state must still have it. It needs no type.
+    /// Other messages that wait or were set aside stay, and may store the key again. The plan lists them, and
+    /// ``dropMessages(_:of:through:requestID:timeout:)`` removes them. With a revision, the state must still have it.
+    /// It needs no type.
     ///
     /// - Throws: see ``DurableRepairs``.
     @discardableResult
@@ -59,9 +60,9 @@ extension DurableRepairs {
         async throws -> Receipt
     {
         let found = try await read(unlessDone: request, timeout) {
-            ($0.state(of: actor), $0.belongings(of: actor))
+            ($0.state(of: actor), $0.belongings(of: actor), $0.inbox(of: actor) ?? Inbox())
         }
-        guard let (old, belongings) = found else { return Receipt(wasRepeated: true) }
+        guard let (old, belongings, inbox) = found else { return Receipt(wasRepeated: true) }
         guard old != nil || belongings.timers.contains(where: { !$0.isSetAside }) else { throw Self.noState(actor) }
         guard revision == nil || revision == old?.bytes.revisionText else { throw Self.changed }
         var plan = Plan()
@@ -69,7 +70,9 @@ extension DurableRepairs {
         for item in belongings.timers { plan.add(.removeTimer, item, of: actor.key) }
         for job in belongings.jobs { plan.add(.removeJob, job) }
         for item in belongings.outcomes { plan.add(.removeMessage, item, of: actor.key) }
-        for item in belongings.keptMessages { plan.add(.keepMessage, item, of: actor.key) }
+        for item in inbox.allItems where item.timer == nil && item.job == nil {
+            plan.add(.keepMessage, item, of: actor.key)
+        }
         for job in belongings.keptJobs { plan.add(.keepJob, job) }
         let basis = belongings.basis.value
         plan.identify(request, basis, old?.bytes.revision ?? 0, 1)

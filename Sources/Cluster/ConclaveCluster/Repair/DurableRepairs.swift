@@ -52,7 +52,7 @@ public struct DurableRepairs: Sendable {
         ///
         /// A repeated message still gets its first answers, while the actor keeps them.
         public internal(set) var wasRepeated = false
-        /// The number of states or jobs that were replaced, removed or imported.
+        /// The number of states, jobs or messages that were replaced, removed or imported.
         public internal(set) var count = 0
         /// Up to 20 fields of an unreadable value that its replacement lacks, or up to 100 that an import drops.
         public internal(set) var droppedFields: [String] = []

@@ -38,8 +38,15 @@ final class LocalServer: Sendable {
     /// The nanoseconds until a value of `now`.
     func idleTime(until time: Nanoseconds) -> Nanoseconds { time.since(now) }
 
-    func log(_ level: LogLine.Level, _ text: String, _ fields: [String: String] = [:]) {
-        system.logLines.publish(logLine(level, text, fields))
+    /// Each caller's lines are a kind of their own, for the limit on their rate.
+    func log(
+        _ level: LogLine.Level,
+        _ text: String,
+        _ fields: [String: String] = [:],
+        file: StaticString = #fileID,
+        line: Int = #line
+    ) {
+        system.logLines.publish(logLine(level, text, fields), kind: "\(file):\(line)")
     }
 
     func logLine(_ level: LogLine.Level, _ text: String, _ fields: [String: String]) -> LogLine {

@@ -59,7 +59,7 @@ private struct AlwaysAwaitedReply: CallerReply {
     let reply: any CallerReply
 
     var isAwaited: Bool { true }
-    var remainingTime: Duration { reply.remainingTime }
+    var times: (remaining: Duration, timeout: Duration) { reply.times }
 
     func succeed(_ bytes: [UInt8]) { reply.succeed(bytes) }
 

@@ -5,6 +5,7 @@ import ConclaveText
 /// A limit that data grows into. Each value has its own warnings.
 enum GrowthLimit: Hashable, Comparable, Sendable {
     case allState
+    case stuckInboxes
     case kinds
     case names
     case singletons
@@ -41,7 +42,7 @@ enum GrowthLimit: Hashable, Comparable, Sendable {
 
     /// - Parameters:
     ///   - uses: not empty, the largest first.
-    ///   - detail: for the limits of indexes, the index or its failure.
+    ///   - detail: for the limits of indexes, the index or its failure. For stuck inboxes, the largest.
     func warning(_ uses: [Crossings<ClusterName>.Use], limit: Int, detail: String) -> String {
         let (key, amount) = uses[0]
         let size = "\(amount.roundedSize) of its limit of \(limit.roundedSize)"
@@ -49,6 +50,12 @@ enum GrowthLimit: Hashable, Comparable, Sendable {
         let others = Self.naming(uses.dropFirst().map(\.subject))
         return switch self {
         case .allState: MemoryLimit(totalBytes: 2 * limit).warning(stateBytes: amount, option: "memoryLimitBytes")
+        case .stuckInboxes:
+            """
+            stuck inboxes take \(amount.roundedSize) of their limit of \(limit.roundedSize), most of all \(detail). \
+            At the limit, turns that send to them wait or fail. Let the key handle its messages. Or save them with \
+            conclave inspect messages, and remove them with conclave inspect drop
+            """
         case .kinds:
             "the cluster has \(count) durable kinds. It cannot host further ones. Remove the kinds that are unused"
         case .names:

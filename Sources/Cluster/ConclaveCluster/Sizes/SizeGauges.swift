@@ -11,6 +11,7 @@ final class SizeGauges: Sendable {
     /// Relaxed: `revision` orders them.
     private let state = Atomic(0)
     private let deletions = Atomic(0)
+    private let stuck = Atomic(0)
     private let completed = Atomic(0)
 
     /// The last `ReplicaView.revision` whose sizes are all known. Acquire and release, so that a reader sees them.
@@ -20,6 +21,11 @@ final class SizeGauges: Sendable {
 
     /// The size of the feeds' records of deletions, which `stateBytes` does not include.
     var deletionBytes: Int { deletions.load(ordering: .relaxed) }
+
+    /// See `StuckInboxes`.
+    var stuckBytes: Int { stuck.load(ordering: .relaxed) }
+
+    func setStuckBytes(_ bytes: Int) { stuck.store(bytes, ordering: .relaxed) }
 
     /// Call this once for each revision, after the indexes have followed it.
     func endRevision(stateBytes: Int, deletionBytes: Int) {

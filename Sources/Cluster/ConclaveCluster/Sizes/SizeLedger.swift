@@ -7,6 +7,8 @@ struct SizeLedger: Sendable {
     struct Totals {
         var stateBytes = 0
         var stateLimitBytes: Int?
+        var stuck = StuckInboxes.Report()
+        var stuckLimitBytes: Int?
         var kinds = 0
         var names = 0
         var singletons = 0
@@ -83,6 +85,10 @@ struct SizeLedger: Sendable {
     /// Returns what to log.
     mutating func review(_ totals: Totals, at now: Nanoseconds) -> [Line] {
         if let limit = totals.stateLimitBytes { follow(.allState, Self.whole, totals.stateBytes, of: limit) }
+        if let limit = totals.stuckLimitBytes {
+            let largest = totals.stuck.bytes > limit / 2 ? totals.stuck.largest : nil
+            follow(.stuckInboxes, Self.whole, totals.stuck.bytes, of: limit, detail: largest ?? "")
+        }
         follow(.kinds, Self.whole, totals.kinds, of: DurableLimit.kinds)
         follow(.names, Self.whole, totals.names, of: ClusterState.nameLimit)
         follow(.singletons, Self.whole, totals.singletons, of: ClusterState.singletonLimit)

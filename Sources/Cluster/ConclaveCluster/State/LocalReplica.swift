@@ -60,6 +60,8 @@ final class LocalReplica: Sendable {
             return SizeLedger.Totals(
                 stateBytes: view.sizes.stateBytes,
                 stateLimitBytes: raft.memoryLimit?.stateBytes,
+                stuck: content.stuck,
+                stuckLimitBytes: stuckLimitBytes,
                 kinds: content.shards.kinds.count,
                 names: content.nameCount,
                 singletons: content.ownership.singletons.count,
@@ -70,4 +72,7 @@ final class LocalReplica: Sendable {
         }
         for line in lines { local.log(line.isWarning ? .warning : .info, line.text, line.fields) }
     }
+
+    /// The memory for `StuckInboxes`: a quarter of the limit for all state.
+    var stuckLimitBytes: Int? { raft.memoryLimit.map { $0.stateBytes / 4 } }
 }

@@ -13,6 +13,7 @@ package final class ReplicaView: Sendable {
         var upkeepAt: Microseconds?
         /// See `DurableTable.freesMemoryAt`.
         var freesMemoryAt: Microseconds?
+        var stuck = StuckInboxes.Report()
         /// How many snapshots the replica has restored.
         var restores = 0
         /// Grows whenever the replica applies entries or restores a snapshot.
@@ -97,8 +98,11 @@ package final class ReplicaView: Sendable {
         let someNames = isListCurrent ? nil : Array(state.names.prefix(wanted))
         let mayReviewEarlier = !isOnlyNames || !durable.jobs.deletions.isEmpty
         let reviewsJobsAt = mayReviewEarlier ? durable.reviewsJobsAt(state.ownership) : nil
+        let stuck = durable.stuck.report(durable.map)
+        sizes.setStuckBytes(stuck.bytes)
         latest.withLock {
             $0.revision += 1
+            $0.stuck = stuck
             $0.ownership = state.ownership
             $0.shards = durable.map
             if mayReviewEarlier { $0.reviewsJobsAt = reviewsJobsAt }

@@ -94,6 +94,9 @@ enum RepairCode: UInt8, StoredCode {
     /// A `Repair.Guard`. The change follows it.
     case planned = 6
     case importPartWithProgress = 7
+
+    /// It needs `StoredVersion.dropsMessages`.
+    case dropMessages = 8
 }
 
 /// Begins a `ClusterAnswer`.

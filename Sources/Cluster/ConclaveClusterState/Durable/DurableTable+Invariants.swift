@@ -13,6 +13,7 @@ extension DurableTable {
         if let broken = jobs.brokenInvariant ?? repairs.brokenInvariant { return broken }
         return countMismatch(of: "the table's mailCount", mailCount, shards.values.reduce(0) { $0 + $1.mailCount })
             ?? countMismatch(of: "the table's sizeBytes", sizeBytes, recountedBytes)
+            ?? stuck.brokenInvariant(in: self)
     }
 
     private var recountedBytes: Int {
@@ -58,7 +59,7 @@ extension DurableTable.Content {
     fileprivate func brokenInvariant(in shard: ShardID) -> String? {
         let ofInboxes = inboxes.values.lazy.compactMap(\.brokenInvariant)
         let ofRequests = requests.values.lazy.compactMap(\.brokenInvariant)
-        let sends = inboxes.values.reduce(0) { $0 + $1.mail.count }
+        let sends = inboxes.values.reduce(0) { $0 + $1.mailCount }
         let broken = ofInboxes.min() ?? ofRequests.min() ?? countMismatch(of: "mailCount", mailCount, sends)
         return broken.map { "in shard \(shard.index) of \(shard.kind), \($0)" }
     }

@@ -19,7 +19,7 @@ extension DurableTable {
 
     /// A sender waits while its receiver's inbox is full. Where that wait would not end, the inbox takes up to twice
     /// its limit: if the receiver is the sender, waits for the sender, or has no sends to handle. An inbox that is
-    /// stuck takes any number of sends, so only the cluster's space limits it.
+    /// stuck takes any number of sends, but the owners refuse turns beyond a share of the memory: see `StuckInboxes`.
     func capacity(for commit: Commit) -> CapacityCheck {
         let actor = commit.actor
         let limit = settings.inboxLimit
@@ -33,8 +33,8 @@ extension DurableTable {
         var capacity = CapacityCheck.enough
         for (receiver, count) in exceeding.sorted(by: { $0.key < $1.key }) {
             let inbox = inbox(of: receiver) ?? Inbox()
-            if receiver == actor, isDelivery || count == newTimers || inbox.mail.isEmpty {
-                let timers = map.version.overfillsStuckInboxes ? inbox.timers.count : inbox.count - inbox.mail.count
+            if receiver == actor, isDelivery || count == newTimers || inbox.mailCount == 0 {
+                let timers = map.version.overfillsStuckInboxes ? inbox.timerCount : inbox.count - inbox.mailCount
                 let hasTooManyTimers = newTimers > 0 && newTimers + timers > limit
                 if hasTooManyTimers || count + load(of: inbox) > 2 * limit { return .refused(.inboxFull) }
             } else if isStuck(receiver) {
@@ -52,13 +52,13 @@ extension DurableTable {
     /// The items that count toward the limit.
     func load(of inbox: Inbox?) -> Int {
         guard let inbox else { return 0 }
-        return map.version.overfillsStuckInboxes ? inbox.count - inbox.setAside.count - inbox.excess : inbox.count
+        return map.version.overfillsStuckInboxes ? inbox.count - inbox.setAsideCount - inbox.excess : inbox.count
     }
 
     /// Whether the actor takes no mail: its latest send has failed, it has stalled, or no server hosts it.
     func isStuck(_ actor: ActorKey) -> Bool {
         guard map.version.overfillsStuckInboxes, let inbox = inbox(of: actor) else { return false }
-        return inbox.stuckAt > 0 && inbox.stuckAt <= time.now || map[actor.shard].owner == 0
+        return inbox.isStuck(at: time.now) || map[actor.shard].owner == 0
     }
 
     /// The actor is stuck from this time on, unless it handles a send.
@@ -71,8 +71,8 @@ extension DurableTable {
     func capacity(of receiver: ActorKey) -> InboxCapacity {
         let inbox = inbox(of: receiver) ?? Inbox()
         let limit = settings.inboxLimit
-        let free = inbox.mail.isEmpty ? min(limit, 2 * limit - load(of: inbox)) : limit - load(of: inbox)
-        return InboxCapacity(free: free, isDraining: !inbox.mail.isEmpty)
+        let free = inbox.mailCount == 0 ? min(limit, 2 * limit - load(of: inbox)) : limit - load(of: inbox)
+        return InboxCapacity(free: free, isDraining: inbox.mailCount > 0)
     }
 
     package func capacities(of receivers: Set<ActorKey>) -> [ActorKey: InboxCapacity] {
@@ -102,9 +102,7 @@ extension DurableTable {
                 if inbox(of: commit.actor)?.timer(named: name) == nil { newTimers += 1 }
             case .consume(let id):
                 // A repeating timer stays, and one that the commit starts again is not counted above.
-                if inbox(of: commit.actor)?.mail.contains(where: { $0.id == id }) == true {
-                    added[commit.actor, default: 0] -= 1
-                }
+                if inbox(of: commit.actor)?.send(id: id) != nil { added[commit.actor, default: 0] -= 1 }
             default: break
             }
         }

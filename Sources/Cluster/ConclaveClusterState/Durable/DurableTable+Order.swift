@@ -8,11 +8,11 @@ extension DurableTable {
     /// continue once the result is nil or starts above that bound, however many sends follow.
     package func awaitedSends(of actor: ActorKey) -> ClosedRange<UInt64>? {
         guard mailCount > 0, let inbox = inbox(of: actor), let first = inbox.mail.first,
-            first.due == 0, inbox.waitsFor == nil, let last = inbox.mail.last(where: { $0.job == nil })
+            first.due == 0, inbox.waitsFor == nil, inbox.lastPlainSend > 0
         else { return nil }
         let next = inbox.timers.first.flatMap { $0.mayFire(before: first, at: .max) ? $0 : nil } ?? first
         guard next.suspectedCrashes == 0 || next.since > map[actor.shard].suspectThrough else { return nil }
-        return first.id...max(first.id, last.id)
+        return first.id...max(first.id, inbox.lastPlainSend)
     }
 
     /// Whether a call overtakes a send, if the actor has handled its sends only up to this id.

@@ -29,6 +29,9 @@ extension DurableTable {
             while !oldJobShards.isEmpty { reviewJobs(at: now, ownership) }
             answer =
                 kind.isKindOfJob ? removeJobs(of: kind, ownership, &output) : removeActors(of: kind, ownership, &output)
+        case .dropMessages(let actor, let last):
+            answer = dropMessages(of: actor, through: last, &output)
+            if answer.number == RepairLimit.droppedMessages { return answer }
         case .importPart(let part): return add(part, of: repair.request, repair.planned, at: now, ownership, &output)
         }
         if answer.result == .done { repairs.remember(repair.request) }
@@ -53,7 +56,7 @@ extension DurableTable {
         _ output: inout Output
     ) -> RepairAnswer {
         let old = state(of: actor)?.bytes
-        guard old != nil || inbox(of: actor)?.timers.isEmpty == false else { return RepairAnswer(result: .absent) }
+        guard old != nil || inbox(of: actor)?.timerCount ?? 0 > 0 else { return RepairAnswer(result: .absent) }
         let isExpected = old?.revision == revision || planned != nil && old == nil && revision == 0
         guard isExpected || isForced else { return RepairAnswer(result: .changed) }
         if let planned {
@@ -74,6 +77,26 @@ extension DurableTable {
         removeIfEmpty(actor.shard)
         renewEpoch(of: actor.shard)
         return RepairAnswer(result: .done, number: 1, oldState: isExpected ? [] : old ?? [])
+    }
+
+    private mutating func dropMessages(of actor: ActorKey, through last: UInt64, _ output: inout Output) -> RepairAnswer
+    {
+        raise(to: .v6)
+        var answer = RepairAnswer(result: .done)
+        changeInbox(of: actor) { inbox in
+            var id: UInt64 = 0
+            while answer.number < RepairLimit.droppedMessages, let item = inbox.message(after: id), item.id <= last {
+                id = item.id
+                _ = item.isSetAside ? inbox.removeSetAside(id) : inbox.finish(id)
+                answer.number += 1
+            }
+        }
+        guard answer.number > 0 else { return answer }
+        if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
+        wake(actor, &output)
+        removeIfEmpty(actor.shard)
+        renewEpoch(of: actor.shard)
+        return answer
     }
 
     private mutating func replace(_ job: StoredJob, revision: UInt64) -> RepairAnswer {

@@ -10,22 +10,25 @@ package struct Inbox: Sendable {
         var excess = 0
     }
 
-    /// `mail`, behind `handledCount` empty items.
-    ///
-    /// It is no `ArraySlice`, because other threads hold copies. Optimized code may release a shared slice before it
-    /// has copied the elements for a change, and another thread can then free them.
-    private var sends: [InboxItem] = []
-    private var handledCount = 0
-    /// Invariant: ascending by time and id, with distinct names.
-    package private(set) var timers: [InboxItem] = []
-    package private(set) var setAside: [InboxItem] = []
-    private var itemBytes = 0
+    private var items = InboxItems()
+    /// The id of the last send that is not the outcome of a job, or 0.
+    private(set) var lastPlainSend: UInt64 = 0
     private var rare = Boxed<Rare>()
 
     package init() {}
 
     /// In the order of their commits. Only the first can be delivered.
-    package var mail: ArraySlice<InboxItem> { sends[handledCount...] }
+    package var mail: InboxItems.Run { items.all(in: .sends) }
+    /// Ascending by time and id. Invariant: their names are distinct.
+    package var timers: InboxItems.Run { items.all(in: .timers) }
+    /// Ascending by id.
+    package var setAside: InboxItems.Run { items.all(in: .setAside) }
+    /// The sends, then the timers, then the set-aside items.
+    package var allItems: InboxItems.Run { items.all }
+
+    package var mailCount: Int { items.count(in: .sends) }
+    package var timerCount: Int { items.count(in: .timers) }
+    package var setAsideCount: Int { items.count(in: .setAside) }
 
     /// The sends up to this id have waited closely behind one that was set aside.
     var delayedThrough: UInt64 {
@@ -45,6 +48,8 @@ package struct Inbox: Sendable {
         set { if newValue != stuckAt { rare.fields.stuckAt = newValue } }
     }
 
+    func isStuck(at now: Microseconds) -> Bool { !rare.isEmpty && stuckAt > 0 && stuckAt <= now }
+
     /// The sends that it took beyond its limit while it was stuck. They do not count toward the limit, so that its
     /// senders need not wait for the whole backlog. Invariant: at most the count of `mail`.
     var excess: Int {
@@ -53,29 +58,29 @@ package struct Inbox: Sendable {
     }
 
     /// The items that operators may retry or discard: those that are set aside, and those that are flagged.
-    package var unresolved: [InboxItem] { setAside + mail.prefix(1).filter(\.isFlagged) + timers.filter(\.isFlagged) }
+    package var unresolved: [InboxItem] {
+        Array(setAside) + (Array(mail.prefix(1)) + timers).filter(\.isFlagged)
+    }
 
     /// The inbox's memory, including its places in the table and in its owner's `DueQueue`.
     func memoryBytes(of key: ClusterName) -> Int {
         guard count > 0 else { return 0 }
-        return MemoryCost.slot(Self.self, for: key) + DueQueue.memoryBytes(of: key) + rare.memoryBytes + itemBytes
+        let places = MemoryCost.slot(Self.self, for: key) + DueQueue.memoryBytes(of: key)
+        return places + rare.memoryBytes + items.overheadBytes + items.itemBytes
     }
 
-    /// What a change copies if another value shares this inbox.
+    /// The most that changes copy if another value shares this inbox.
     var arrayBytes: Int { count * MemoryCost.element(InboxItem.self) }
 
-    var messageBytes: Int { itemBytes - arrayBytes }
+    var messageBytes: Int { items.itemBytes - arrayBytes }
 
-    package var count: Int { sends.count - handledCount + timers.count + setAside.count }
+    package var count: Int { items.count }
 
     var brokenInvariant: String? {
         guard count > 0 else { return "an inbox is empty" }
-        guard excess <= mail.count else { return "an inbox's excess is more than its sends" }
-        guard zip(timers, timers.dropFirst()).allSatisfy({ ($0.due, $0.id) < ($1.due, $1.id) }) else {
-            return "an inbox's timers are out of order"
-        }
-        let bytes = [mail, timers[...], setAside[...]].joined().reduce(0) { $0 + $1.memoryBytes }
-        return countMismatch(of: "an inbox's itemBytes", itemBytes, bytes)
+        guard excess <= mailCount else { return "an inbox's excess is more than its sends" }
+        return items.brokenInvariant
+            ?? countMismatch(of: "an inbox's lastPlainSend", lastPlainSend, plainSend(before: .max))
     }
 
     /// When the next item can be delivered.
@@ -88,11 +93,12 @@ package struct Inbox: Sendable {
     /// The first items that can be delivered, in order.
     package func due(at now: Microseconds, limit: Int) -> [InboxItem] {
         var items = [InboxItem]()
-        var mail = mail
+        var mail = mail[...]
         var timers = timers[...]
         while items.count < limit {
-            if timers.first?.mayFire(before: mail.first, at: now) == true {
-                items.append(timers.removeFirst())
+            if let timer = timers.first, timer.mayFire(before: mail.first, at: now) {
+                items.append(timer)
+                _ = timers.popFirst()
             } else if let send = mail.popFirst(), send.due <= now {
                 items.append(send)
             } else {
@@ -104,50 +110,61 @@ package struct Inbox: Sendable {
 
     /// Whether the steps deliver no timer early, and none before an earlier send.
     func isInOrder(_ steps: [CommitStep], at now: Microseconds) -> Bool {
-        var mail = mail
+        var mail = mail[...]
         for step in steps {
             guard let id = step.deliveredItem else { continue }
             if mail.first?.id == id {
-                mail.removeFirst()
-            } else if timers.first(where: { $0.id == id })?.mayFire(before: mail.first, at: now) == false {
+                _ = mail.popFirst()
+            } else if timer(id: id)?.mayFire(before: mail.first, at: now) == false {
                 return false
             }
         }
         return true
     }
 
-    func item(_ id: UInt64) -> InboxItem? { mail.first { $0.id == id } ?? timers.first { $0.id == id } }
+    /// Nil for an item that is set aside.
+    func item(_ id: UInt64) -> InboxItem? { send(id: id) ?? timer(id: id) }
 
-    package func timer(named name: ClusterName) -> InboxItem? { timers.first { $0.timer == name } }
+    func send(id: UInt64) -> InboxItem? { items[.init(section: .sends, id: id)] }
+
+    package func timer(named name: ClusterName) -> InboxItem? {
+        timerCount == 0 ? nil : items.labelled(.timer(name), limit: 1).first
+    }
+
+    /// The oldest send with a higher id, whether it waits or is set aside.
+    package func message(after id: UInt64) -> InboxItem? {
+        let waiting = items.first(from: .init(section: .sends, id: id + 1))
+        var failed = items.first(from: .init(section: .setAside, id: id + 1))
+        while let timer = failed, timer.timer != nil, timer.id < waiting?.id ?? .max {
+            failed = items.first(from: .init(section: .setAside, id: timer.id + 1))
+        }
+        return failed?.id ?? .max < waiting?.id ?? .max ? failed : waiting
+    }
+
+    var setAsideTimers: [InboxItem] { items.labelled(.setAsideTimer) }
+
+    /// The messages with the outcomes of jobs.
+    var outcomes: [InboxItem] { items.labelled(.outcome) }
+
+    /// The outcomes that no deletion has kept.
+    private var attachedOutcomes: [InboxItem] { items.labelled(.attachedOutcome) }
+
+    var hasAttachedOutcomes: Bool { !items.labelled(.attachedOutcome, limit: 1).isEmpty }
+
+    // MARK: Changes
 
     mutating func add(_ item: InboxItem) {
-        itemBytes += item.memoryBytes
-        guard !item.isSetAside else { return setAside.append(item) }
-        guard item.timer != nil else { return sends.append(item) }
-        let earlier = timers.lastIndex { ($0.due, $0.id) < (item.due, item.id) }
-        timers.insert(item, at: earlier.map { $0 + 1 } ?? 0)
+        items.insert(item)
+        if item.section == .sends, item.job == nil { lastPlainSend = max(lastPlainSend, item.id) }
     }
 
     /// Removes an item that is not set aside.
     @discardableResult
     mutating func remove(_ id: UInt64) -> InboxItem? {
         waitsFor = nil
-        guard let index = index(ofSend: id) else {
-            return timers.firstIndex { $0.id == id }.map { removed(timers.removeAndShrink(at: $0)) }
-        }
-        let item = sends[index]
-        if index == handledCount {
-            sends[index] = InboxItem(id: id, message: [])
-            handledCount += 1
-        } else {
-            sends.remove(at: index)
-        }
-        if 2 * handledCount > sends.count {
-            sends = mail.map { $0 }
-            handledCount = 0
-        }
-        excess = min(excess, mail.count)
-        return removed(item)
+        guard let item = item(id) else { return nil }
+        take(item)
+        return item
     }
 
     /// Removes an item that is handled or discarded, and not set aside.
@@ -158,82 +175,78 @@ package struct Inbox: Sendable {
         return item
     }
 
-    /// Removes and returns the outcomes that no deletion has kept.
     mutating func removeAttachedOutcomes() -> [InboxItem] {
-        let outcomes: [InboxItem] = mail.filter(\.isAttachedOutcome) + setAside.filter(\.isAttachedOutcome)
+        let outcomes = attachedOutcomes
         if mail.first?.isAttachedOutcome == true {
             waitsFor = nil
             stuckAt = 0
         }
-        sends = mail.filter { !$0.isAttachedOutcome }
-        handledCount = 0
-        setAside.removeAll(where: \.isAttachedOutcome)
-        excess = min(excess, mail.count)
-        return outcomes.map { removed($0) }
+        for outcome in outcomes { take(outcome) }
+        return outcomes
     }
 
-    /// The flag takes no memory, because an outcome has rare fields anyway.
-    mutating func keepOutcomes() {
-        for index in mail.indices where sends[index].isAttachedOutcome { sends[index].isKept = true }
-        for index in setAside.indices where setAside[index].isAttachedOutcome { setAside[index].isKept = true }
-    }
-
-    var hasAttachedOutcomes: Bool {
-        mail.contains(where: \.isAttachedOutcome) || setAside.contains(where: \.isAttachedOutcome)
-    }
+    mutating func keepOutcomes() { for outcome in attachedOutcomes { replace(outcome) { $0.isKept = true } } }
 
     mutating func removeSetAside(_ id: UInt64) -> InboxItem? {
-        setAside.firstIndex { $0.id == id }.map { removed(setAside.removeAndShrink(at: $0)) }
+        guard let item = items[.init(section: .setAside, id: id)] else { return nil }
+        take(item)
+        return item
     }
 
     /// Removes the timers with this name that are set aside, or all of them.
     mutating func removeSetAsideTimers(named name: ClusterName?) {
-        func matches(_ item: InboxItem) -> Bool { item.timer != nil && (name == nil || item.timer == name) }
-        for item in setAside where matches(item) { _ = removed(item) }
-        setAside.removeAll(where: matches)
+        guard setAsideCount > 0 else { return }
+        for timer in items.labelled(name.map { .setAsideTimerNamed($0) } ?? .setAsideTimer) { take(timer) }
     }
 
     mutating func removeTimers() {
-        if !timers.isEmpty { waitsFor = nil }
-        for timer in exchange(&timers, with: []) { _ = removed(timer) }
+        if timerCount > 0 { waitsFor = nil }
+        for timer in Array(timers) { take(timer) }
     }
 
     /// Changes an item. A send keeps its place, unless the change sets it aside.
     mutating func change(_ id: UInt64, _ change: (inout InboxItem) -> Void) {
-        guard var item = item(id) else { return }
-        change(&item)
+        guard let old = item(id) else { return }
         waitsFor = nil
-        if !item.isSetAside, let index = index(ofSend: id) {
-            itemBytes += item.memoryBytes - sends[index].memoryBytes
-            return sends[index] = item
-        }
-        remove(id)
-        add(item)
+        replace(old, change)
+        followRemoval(of: id)
     }
 
     /// Moves the timers that wait for a date, after a step of the time of day. None overtakes a committed send.
     mutating func followDates(_ time: LogTime) {
-        for index in timers.indices {
-            guard let date = time.date(of: timers[index]) else { continue }
-            timers[index].date = date
+        for timer in Array(timers) {
+            guard let date = time.date(of: timer) else { continue }
             let due = max(time.time(of: date), time.now)
-            if due != max(timers[index].due, time.now) { timers[index].due = due }
+            replace(timer) {
+                $0.date = date
+                if due != max($0.due, time.now) { $0.due = due }
+            }
         }
-        timers.sort { ($0.due, $0.id) < ($1.due, $1.id) }
     }
 
-    private func index(ofSend id: UInt64) -> Int? { mail.firstIndex { $0.id == id } }
-
-    private mutating func removed(_ item: InboxItem) -> InboxItem {
-        itemBytes -= item.memoryBytes
-        return item
+    private func timer(id: UInt64) -> InboxItem? {
+        timerCount == 0 ? nil : items.labelled(.timerID(id), limit: 1).first
     }
-}
 
-extension [InboxItem] {
-    fileprivate mutating func removeAndShrink(at index: Int) -> InboxItem {
-        let item = remove(at: index)
-        if count < capacity / 3 { self = map { $0 } }
-        return item
+    /// Only sends near the first are removed, so this visits few.
+    private func plainSend(before id: UInt64) -> UInt64 {
+        mail.prefix { $0.id < id }.reduce(0) { $1.job == nil ? $1.id : $0 }
+    }
+
+    private mutating func replace(_ old: InboxItem, _ change: (inout InboxItem) -> Void) {
+        var item = old
+        change(&item)
+        items.remove(old)
+        items.insert(item)
+    }
+
+    private mutating func take(_ item: InboxItem) {
+        items.remove(item)
+        followRemoval(of: item.id)
+    }
+
+    private mutating func followRemoval(of id: UInt64) {
+        if !rare.isEmpty { excess = min(excess, mailCount) }
+        if id == lastPlainSend, send(id: id) == nil { lastPlainSend = plainSend(before: id) }
     }
 }

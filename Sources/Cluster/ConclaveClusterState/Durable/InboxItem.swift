@@ -72,7 +72,7 @@ package struct InboxItem: Equatable, Sendable {
     /// When it could first be delivered.
     package var firstDue: Microseconds { timer == nil || time > 0 ? time : due }
 
-    package var isSetAside: Bool { !reason.isEmpty && !isFlagged }
+    package var isSetAside: Bool { !rare.isEmpty && !reason.isEmpty && !isFlagged }
 
     mutating func removeFlag() {
         guard isFlagged else { return }
@@ -87,7 +87,7 @@ package struct InboxItem: Equatable, Sendable {
     }
 
     /// Whether it is an outcome that the next deletion discards or keeps.
-    var isAttachedOutcome: Bool { job != nil && !isKept }
+    var isAttachedOutcome: Bool { !rare.isEmpty && job != nil && !isKept }
 
     /// The kind of the job whose outcome it is.
     package var job: ClusterName? {

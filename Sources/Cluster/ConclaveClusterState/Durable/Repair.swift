@@ -22,6 +22,9 @@ package struct Repair: Equatable, Sendable {
         case replaceJob(StoredJob, revision: UInt64)
         case removeKind(ClusterName)
         case importPart(ImportPart)
+        /// Removes the oldest `RepairLimit.droppedMessages` of the sends up to this id, waiting or set aside. Only the
+        /// command that leaves none is remembered.
+        case dropMessages(ActorKey, through: UInt64)
     }
 
     /// Binds a change to its plan. It needs `StoredVersion.checksPlans`.
@@ -52,6 +55,7 @@ package struct Repair: Equatable, Sendable {
 
     /// What its command needs.
     var version: StoredVersion {
+        if case .dropMessages = change { return .v6 }
         if case .importPart(let part) = change, !part.progress.isEmpty { return .v3 }
         return planned == nil ? .v2 : .v3
     }
@@ -115,7 +119,7 @@ package struct RepairAnswer: Equatable, Sendable {
     }
 
     package let result: Result
-    /// For `done`, the number of keys or jobs.
+    /// For `done`, the number of keys, jobs or messages.
     package var number: UInt64
     package var otherLine: UInt64
     /// What a forced deletion has removed, if that had another revision.
@@ -135,6 +139,8 @@ package enum RepairLimit {
     static let requests = 1000
     /// The maximum number of unfinished imports. A further one discards the one that has been idle for longest.
     static let imports = 4
+    /// One command drops at most this many messages, so that it does not hold up the log.
+    package static let droppedMessages = 10_000
     package static let importKeys = 1_000_000
     /// The maximum size of the keys and the encoded states of one import.
     static let importBytes = 1 << 30
@@ -207,6 +213,10 @@ extension FieldWriter {
         case .removeKind(let kind):
             put(code: RepairCode.removeKind)
             put(kind)
+        case .dropMessages(let actor, let last):
+            put(code: RepairCode.dropMessages)
+            put(actor)
+            put(short: last)
         case .importPart(let part):
             put(code: part.progress.isEmpty ? RepairCode.importPart : .importPartWithProgress)
             if !part.progress.isEmpty { put(blob: part.progress) }
@@ -250,7 +260,8 @@ extension FieldReader {
             case .importPart: try .importPart(importPart(progress: []))
             case .importPartWithProgress where version.checksPlans:
                 try .importPart(importPart(progress: importProgress()))
-            case .planned, .importPartWithProgress: throw UnreadableClusterData()
+            case .dropMessages where version.dropsMessages: try .dropMessages(actor(), through: short())
+            case .planned, .importPartWithProgress, .dropMessages: throw UnreadableClusterData()
             }
         return Repair(request: request, change: change, mayGrow: mayGrow, planned: planned)
     }

@@ -24,7 +24,6 @@ package struct KeyBelongings: Sendable {
     /// The messages with the outcomes of its jobs.
     package let outcomes: [InboxItem]
     package let jobs: [StartedJob]
-    package let keptMessages: [InboxItem]
     /// The jobs that have outlived an earlier deletion.
     package let keptJobs: [StartedJob]
 
@@ -38,19 +37,14 @@ package struct KeyBelongings: Sendable {
     }
 }
 
-extension Inbox {
-    package var allItems: [InboxItem] { Array(mail) + timers + setAside }
-}
-
 extension DurableTable {
     package func belongings(of actor: ActorKey) -> KeyBelongings {
-        let items = inbox(of: actor)?.allItems ?? []
+        let inbox = inbox(of: actor) ?? Inbox()
         let records = jobs.started(by: actor, after: 0, limit: .max).records
         return KeyBelongings(
-            timers: items.filter { $0.timer != nil },
-            outcomes: items.filter { $0.job != nil },
+            timers: Array(inbox.timers) + inbox.setAsideTimers,
+            outcomes: inbox.outcomes,
             jobs: records.filter { $0.bond == .attached }.map(\.job),
-            keptMessages: items.filter { $0.timer == nil && $0.job == nil },
             keptJobs: records.filter { $0.bond != .attached }.map(\.job)
         )
     }

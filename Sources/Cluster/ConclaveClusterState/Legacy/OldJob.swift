@@ -62,7 +62,7 @@ package enum OldJob {
         }
         var record = state.flatMap { order(["order"], in: $0.bytes) }
         if let state, let status = read(Status.self, ["status"], in: state.bytes) { record?.take(status, at: now) }
-        for item in inbox.map({ $0.setAside + $0.mail }) ?? [] {
+        for item in inbox.map({ Array($0.setAside) + $0.mail }) ?? [] {
             if let end = read(End.self, ["deliver", "_1"], in: item.message) {
                 record = order(["deliver", "_0"], in: item.message)
                 record?.take(end, wasSetAside: !item.reason.isEmpty)

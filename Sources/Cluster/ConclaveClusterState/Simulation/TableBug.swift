@@ -78,7 +78,7 @@ extension DurableTable {
     }
 
     fileprivate mutating func forgetTimesOfSends(to actor: ActorKey) {
-        for send in inbox(of: actor)?.mail ?? [] where send.time > 0 {
+        for send in (inbox(of: actor) ?? Inbox()).mail where send.time > 0 {
             changeInbox(of: actor) { $0.change(send.id) { $0.time = 0 } }
         }
     }

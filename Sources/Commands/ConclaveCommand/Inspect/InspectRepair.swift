@@ -3,10 +3,10 @@ import ConclaveLauncher
 
 /// The arguments of those subcommands of `conclave inspect` that repair, export, import, back up or restore.
 struct InspectRepair: Equatable {
-    static let changes: [RepairSubcommand] = [.send, .replace, .delete, .remove, .import, .migrate]
+    static let changes: [RepairSubcommand] = [.send, .replace, .delete, .drop, .remove, .import, .migrate]
     private static let subcommandsOfOptions: KeyValuePairs<String, [RepairSubcommand]> = [
-        "--revision": [.replace, .delete], "--request-id": changes,
-        "--force": [.remove, .import, .migrate, .backup, .restore], "--partial": [.import],
+        "--revision": [.replace, .delete], "--through": [.drop], "--request-id": changes,
+        "--force": [.messages, .remove, .import, .migrate, .backup, .restore], "--partial": [.import],
         "--replace": [.import], "--name": [.restore], "--id": [.restore],
         "--csv": [.export], "--semicolons": [.export], "--position": [.export], "--begin": [.export],
         "--raw": [.export],
@@ -17,6 +17,8 @@ struct InspectRepair: Equatable {
     let words: [String]
     let isJob: Bool
     let revision: String?
+    /// The id of the last message to drop.
+    let through: Int?
     let requestID: String?
     let replaces: Bool
     let isDryRun: Bool
@@ -53,6 +55,7 @@ struct InspectRepair: Equatable {
         }
         isJob = arguments.has("--job")
         revision = arguments.values["--revision"]
+        through = try arguments.integer("--through", in: 1...Int.max)
         requestID = arguments.values["--request-id"]
         replaces = arguments.has("--replace")
         isDryRun = arguments.has("--dry-run")

@@ -49,6 +49,12 @@ struct RepairRun {
                 repair.isJob ? "the job is replaced, and may run" : "the state is replaced"
             }
         case .delete: return try change("delete") { _ in "the key is deleted" }
+        case .messages: return try exportMessages(repair, client, isJSON: isJSON, hints: &hints)
+        case .drop:
+            let target = repair.target("drop", ["through": repair.through?.description, "request": requestID])
+            let answer = try post(target, [])
+            for warning in answer.value.plan?.warningLines ?? [] where repair.isDryRun { hints += warning + "\n" }
+            return output(answer) { "dropped \($0) messages" }
         case .remove:
             return try change("remove") { "the kind is removed, with \($0) \(repair.isJob ? "jobs" : "keys")" }
         case .export: return try ExportRun(repair, client, isJSON: isJSON).run(hints: &hints)

@@ -68,7 +68,7 @@ import Testing
     func timerOrder(isUpgraded: Bool) throws {
         var log = try Log(isUpgraded: isUpgraded)
         try log.commit("a", at: 100, .startTimer(ClusterName("t"), delay: 50, interval: 0, [1]))
-        let timer = try log.inbox("a").timers[0].id
+        let timer = try #require(log.inbox("a").timers.first).id
         guard isUpgraded else { return #expect(try log.commit("a", at: 149, .consume(timer)) == .applied) }
         #expect(try log.commit("a", at: 149, .consume(timer)) == .outOfOrder)
         #expect(try log.commit("a", at: 149, .postpone(timer, failures: 1, pause: 0)) == .outOfOrder)

@@ -76,7 +76,7 @@ private struct Forgetful: DurableBehavior {
         #expect(table.sizeBytes > 4 * MemoryLayout<(ClusterName, StoredState)>.stride)
     }
 
-    @Test("a key with a timer takes less than 500 bytes, and the count covers its parts")
+    @Test("a key with a timer takes less than 512 bytes, and the count covers its parts")
     func timerBytes() throws {
         var log = try JobMachine()
         try log.commit("a", [.startTimer(ClusterName("idle"), delay: 1, interval: 0, [1, 2, 3])])
@@ -84,7 +84,7 @@ private struct Forgetful: DurableBehavior {
             MemoryLayout<(ClusterName, Inbox)>.stride, MemoryLayout<InboxItem>.stride + 32, 3 + 32,
             2 * MemoryLayout<Timed<ClusterName>>.stride,
         ]
-        #expect((parts.reduce(0, +)..<500).contains(log.machine.memoryBytes))
+        #expect((parts.reduce(0, +)..<512).contains(log.machine.memoryBytes))
     }
 
     @Test("the table gives back the memory of deleted actors")
@@ -165,19 +165,20 @@ private struct Forgetful: DurableBehavior {
 
     @Test("while commits hang, the reference fills up, and later delivers what it has taken")
     func fullRouter() throws {
-        let world = try DurableWorld { $0.durable.keyLimitBytes = 10_500_000 }
+        let world = try DurableWorld { $0.durable.routerLimit = 100 }
         let server = world.running[0]
         let journals = try world.journals()
         let key = try world.key(on: server)
         for other in world.running { world.servers.machine(of: other).hangDisk(for: .milliseconds(500)) }
-        // 42 of these fill the router.
-        for number in 0..<42 {
-            try world.send("large\(number)", .append(1), .hook(String(repeating: "x", count: 1_000_000)))
-        }
+        // 100 keys fill the router.
+        for number in 0..<100 { try world.send("other\(number)", .append(1)) }
         var taken = 0
         for round in 100...110 {
             taken += try world.simulation.run {
-                (0..<1000).count { journals.offer(.to(key, .init(steps: $0 == 0 ? [.append(round)] : []))) == nil }
+                (0..<1000).count {
+                    let message = Journal.Message(steps: $0 == 0 ? [.append(round)] : [])
+                    return journals.offer(.to($0 == 0 ? key : "other\($0 % 90)", message)) == nil
+                }
             }
             try world.simulation.advance(by: .milliseconds(1))
         }

@@ -109,7 +109,7 @@ import Testing
                 (0..<5).count { _ in journals.offer(.to(key, .init(steps: [.append(1), .hook(text)]))) == nil }
             }
         }
-        #expect(counts == [3, 3, 3, 1, 1])
+        #expect(counts == [3, 1, 1, 1, 1])
         #expect(try world.ask("other") == [1])
     }
 

@@ -160,7 +160,7 @@ private struct Bench {
     }
 
     private mutating func consume() throws {
-        let mail = log.machine.durable.inbox(of: try ActorKey(kind: "k", key: "s"))?.mail ?? []
+        let mail = Array((log.machine.durable.inbox(of: try ActorKey(kind: "k", key: "s")) ?? Inbox()).mail)
         try log.commit("s", mail.map { .consume($0.id) })
         outcomes += mail.map { Int($0.message[0]) }
     }

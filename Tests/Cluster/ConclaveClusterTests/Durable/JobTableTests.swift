@@ -17,8 +17,8 @@ struct JobMachine {
     var now: Microseconds = 1_000_000
     private(set) var commands: [[UInt8]] = []
 
-    init(hasJobRecords: Bool = true, requestIDLifetime: Duration? = nil) throws {
-        var options = ActorClusterOptions(directory: "", isNewCluster: true).with(inboxLimit: 4)
+    init(hasJobRecords: Bool = true, requestIDLifetime: Duration? = nil, inboxLimit: Int = 4) throws {
+        var options = ActorClusterOptions(directory: "", isNewCluster: true).with(inboxLimit: inboxLimit)
         options.requestIDLifetime = requestIDLifetime
         machine = ClusterMachine(options)
         for server in 1...3 { try join(server, process: UInt64(server)) }
@@ -157,7 +157,7 @@ struct JobMachine {
     }
 
     private static func consume(_ starter: String, _ log: inout JobMachine) throws -> [Int] {
-        let mail = log.machine.durable.inbox(of: try ActorKey(kind: "k", key: starter))?.mail ?? []
+        let mail = Array((log.machine.durable.inbox(of: try ActorKey(kind: "k", key: starter)) ?? Inbox()).mail)
         #expect(mail.count <= 4)
         try log.commit(starter, mail.map { .consume($0.id) })
         return mail.map { Int($0.message[0]) }

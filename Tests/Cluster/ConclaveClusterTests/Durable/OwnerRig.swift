@@ -99,7 +99,7 @@ final class OwnerRig {
             number: UInt64(number)
         )
         calls.append(number)
-        let mail = table.inbox(of: keys[key])?.mail ?? []
+        let mail = Array((table.inbox(of: keys[key]) ?? Inbox()).mail)
         if !isStuck(key) { earlierSends[number] = history(of: key) + mail.flatMap { Self.numbers(in: $0.message) } }
         core.add(call, epoch: table.map[keys[key].shard].epoch)
         return number

@@ -8,7 +8,7 @@ import Testing
 /// Marks a call as an ask. A core must not touch it.
 private struct UnusedReply: CallerReply {
     var isAwaited: Bool { preconditionFailure("the core has read a reply") }
-    var remainingTime: Duration { preconditionFailure("the core has read a reply") }
+    var times: (remaining: Duration, timeout: Duration) { preconditionFailure("the core has read a reply") }
     func succeed(_ bytes: [UInt8]) { Issue.record("the core has replied") }
     func fail(_ error: any Error) { Issue.record("the core has replied") }
 }
@@ -182,7 +182,7 @@ private struct RouterWorld {
         let ticket = CapacityTicket(.sendWhenRoom(TicketWait()))
         if sender == .sendWhenRoom { pending.claim = .sendWhenRoom(ticket) }
         if sender == .offer { pending.claim = .offer(reservation: Reservation()) }
-        if sender == .offer, !budget.reserve(bytes: call.sizeBytes, for: actor) { return false }
+        if sender == .offer, !budget.reserve(bytes: call.sizeBytes, .offer, for: actor, in: share) { return false }
         guard let slot = budget.take(pending.charge) else {
             #expect(sender == .unconfirmed)
             return false
@@ -260,7 +260,9 @@ private struct RouterWorld {
         let number = pending.call.number
         #expect(open.remove(number) != nil, "a call ends once")
         budget.free(pending.charge)
-        if pending.sender == .offer { budget.release(bytes: pending.call.sizeBytes, for: pending.call.actor) }
+        if pending.sender == .offer {
+            budget.release(bytes: pending.call.sizeBytes, .offer, for: pending.call.actor, in: pending.share)
+        }
         switch outcome {
         case .done: #expect(applied.contains(number))
         case .failed(let error): if error.reason != .outcomeUnknown { withoutEffect.insert(number) }
@@ -358,18 +360,44 @@ private struct RouterWorld {
         var world = try RouterWorld()
         let actors = try (0..<200).map { try ActorKey(kind: "k", key: "\($0)") }
         let counts = actors.map { actor in
-            (0..<400).count { _ in world.budget.reserveSend(bytes: 1 << 20, for: actor, in: 0) }
+            (0..<400).count { _ in world.budget.reserve(bytes: 1 << 20, .unconfirmed, for: actor, in: 0) }
         }
         #expect(counts.prefix(2) == [384, 3])
         #expect(counts.reduce(0, +) == 512)
         #expect(!world.budget.isFull(0))
-        let others = (0..<10).count { _ in world.budget.reserveSend(bytes: 1 << 20, for: nil, in: 1) }
+        let others = (0..<10).count { _ in world.budget.reserve(bytes: 1 << 20, .unconfirmed, for: nil, in: 1) }
         #expect(others == 3)
-        world.budget.releaseSend(bytes: others << 20, for: nil, in: 1)
+        world.budget.release(bytes: others << 20, .unconfirmed, for: nil, in: 1)
         for (actor, count) in zip(actors, counts) where count > 0 {
-            world.budget.releaseSend(bytes: count << 20, for: actor, in: 0)
+            world.budget.release(bytes: count << 20, .unconfirmed, for: actor, in: 0)
         }
         #expect(world.budget.isEmpty)
+    }
+
+    @Test("each key's record counts in the budget of sends", .proves("durable-34"))
+    func sendsToManyKeys() throws {
+        var world = try RouterWorld { $0.keyLimitBytes = 1 << 20 }
+        let accepted = try (0..<20_000).count {
+            world.budget.reserve(
+                bytes: Call.overheadBytes,
+                .unconfirmed,
+                for: try ActorKey(kind: "k", key: "\($0)"),
+                in: 0
+            )
+        }
+        // The messages alone would fill the budget only at twice this count.
+        #expect((4000..<(4 << 20) / Call.overheadBytes * 2 / 3).contains(accepted))
+    }
+
+    @Test("sends and offers share one budget, of which offers leave most to sends", .proves("durable-34"))
+    func oneBudget() throws {
+        var world = try RouterWorld()
+        let actor = try ActorKey(kind: "k", key: "a")
+        func accepted(_ sender: PendingCall.Sender) -> Int {
+            (0..<600).count { _ in world.budget.reserve(bytes: 1 << 20, sender, for: actor, in: 0) }
+        }
+        #expect(accepted(.offer) == 128)
+        #expect(accepted(.unconfirmed) == 256)
     }
 
     @Test("the reserve holds 40 hung keys, and a full server pauses only their kind")
@@ -409,7 +437,7 @@ private struct RouterWorld {
     func reservations() throws {
         var world = try RouterWorld { $0.routerLimit = 4 }
         let actors = try (0..<8).map { try ActorKey(kind: "k", key: "\($0)") }
-        let reserved = actors.filter { world.budget.reserve(bytes: 300, for: $0) }
+        let reserved = actors.filter { world.budget.reserve(bytes: 300, .offer, for: $0, in: 0) }
         #expect(reserved == actors)
         for actor in actors {
             try world.call(actor.key.text)
@@ -417,7 +445,7 @@ private struct RouterWorld {
             #expect(world.core.pendingCalls.values.map(\.slot) == [0])
             world.answerAll()
         }
-        for actor in actors { world.budget.release(bytes: 300, for: actor) }
+        for actor in actors { world.budget.release(bytes: 300, .offer, for: actor, in: 0) }
         #expect(world.budget.isEmpty)
     }
 

@@ -33,7 +33,7 @@ import Testing
             step.store(2, ordering: .relaxed)
             original.withLock { _ = $0?.remove(ids.lowerBound) }
             dropped.wait()
-            let messages = original.withLock { $0?.mail.map(\.message) }
+            let messages = original.withLock { $0.map { Array($0.mail) }?.map(\.message) }
             #expect(messages == ids.dropFirst().map(Self.message))
         }
     }

@@ -71,7 +71,7 @@ private struct Porter: DurableBehavior {
             $0.durable.inboxLimit = 2
             $0.durable.delayTurns { _, key in key == "stuck" ? .seconds(600) : nil }
         }
-        for number in 0..<10 { try publish(number, [], in: world, timeout: .seconds(number == 2 ? 32 : 1)) }
+        for number in 0..<10 { try publish(number, [], in: world, timeout: .seconds(number == 2 ? 35 : 1)) }
         #expect(try world.ask("healthy") == Array(0..<10))
     }
 

@@ -84,7 +84,7 @@ private struct Sequencer: DurableBehavior {
         }
         let cluster = try world.cluster(Self.first)
         let journals = try world.journals()
-        let padding = Journal.Step.hook(String(repeating: "x", count: 10_000))
+        let padding = Journal.Step.hook(String(repeating: "x", count: 9800))
         let before = cluster.system.deadLetterCount
         try world.simulation.run {
             for number in 0..<40 { journals.send(.init(steps: [.append(number), padding]), to: "a") }

@@ -123,6 +123,7 @@ struct DurableOwner: Behavior {
         case .tick:
             let count = ticker.ticked()
             follow(context.myself)
+            for (slot, count) in runners.slowBatches(at: time.now) { core.gates[slot].limitBatch(toCalls: count) }
             core.tick(count: count, at: time.now)
             runners.tick()
             outboxes.removeEmpty()

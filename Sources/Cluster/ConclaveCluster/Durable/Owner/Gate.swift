@@ -1,3 +1,4 @@
+import Conclave
 import ConclaveClusterState
 
 /// The output gate of one actor in one epoch: it holds the output of turns until their commit. A pure value.
@@ -21,6 +22,7 @@ struct Gate: Sendable {
     /// Invariant: the sum of the `memoryBytes` of `held`.
     private var heldBytes = 0
     private var state = GateState()
+    private var rule = StartRule()
     var order = SendOrder()
     /// Whether the inbox may have an item that is due.
     var hasMail = false
@@ -52,6 +54,31 @@ struct Gate: Sendable {
     mutating func add(_ call: Call) {
         waiting.append(call)
         order.callArrived()
+        if call.dueAt != .max { rule.recordArrival(due: call.dueAt.count) }
+    }
+
+    // MARK: Overload
+
+    /// Removes and returns the calls that the `StartRule` refuses before the next batch.
+    mutating func removeLateCalls(at now: Nanoseconds) -> [Call] {
+        guard case .idle = state.work else { return [] }
+        guard !waiting.isEmpty else {
+            rule.recordEmpty()
+            return []
+        }
+        guard rule.isBehind || waiting[0].dueAt <= now else { return [] }
+        return removeUnstartedCalls { [rule] in !rule.allows(due: $0.dueAt.count, at: now.count) }
+    }
+
+    /// - Parameter turn: the first call's turn in a commit that has just ended.
+    mutating func recordEnd(of turn: borrowing HeldTurn, at now: Nanoseconds) {
+        guard let due = turn.call?.dueAt, let beganAt = turn.beganAt else { return }
+        rule.recordEnd(due: due.count, from: beganAt.count, to: now.count)
+    }
+
+    /// The running batch will start no further call, so the others can be refused.
+    mutating func limitBatch(toCalls count: Int) {
+        if count < startedCount { state.handle(.callsWithdrawn(keptCount: count)) }
     }
 
     // MARK: Running
@@ -103,7 +130,7 @@ struct Gate: Sendable {
 
     /// The batch runs without its calls.
     mutating func holdCallsForSends() {
-        state.handle(.callsWithdrawn)
+        state.handle(.callsWithdrawn(keptCount: 0))
         order.fallBehind()
     }
 

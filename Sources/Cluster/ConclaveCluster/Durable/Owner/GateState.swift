@@ -23,8 +23,8 @@ struct GateState: Sendable {
 
     enum Event {
         case batchBegan(callCount: Int)
-        /// The batch continues without its calls.
-        case callsWithdrawn
+        /// The batch continues with only this many of its calls.
+        case callsWithdrawn(keptCount: Int)
         case batchEnded
         case commitQueued
         case commitBegan(turnCount: Int)
@@ -47,7 +47,7 @@ struct GateState: Sendable {
     mutating func handle(_ event: Event) {
         switch (event, work, commit) {
         case (.batchBegan(let callCount), .idle, _): work = .busy(callCount: callCount)
-        case (.callsWithdrawn, .busy, _): work = .busy(callCount: 0)
+        case (.callsWithdrawn(let keptCount), .busy, _): work = .busy(callCount: keptCount)
         case (.batchEnded, .busy, _), (.batchEnded, .outdated, _): work = .idle
         case (.commitQueued, _, .idle): commit = .queued
         case (.commitBegan(let turnCount), _, .queued): commit = .inFlight(turnCount: turnCount)

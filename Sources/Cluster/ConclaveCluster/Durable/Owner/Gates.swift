@@ -35,7 +35,7 @@ struct Gates {
     private var entries: [Entry] = []
     private var slots: [GateID: Slot] = [:]
     private var free: [Slot] = []
-    private var changed: [Slot] = []
+    private(set) var changed: [Slot] = []
     private var restingCount = 0
     private var restingBytes = 0
     /// The activations that are no longer needed. The owner takes them.

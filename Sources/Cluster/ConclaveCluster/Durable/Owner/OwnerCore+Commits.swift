@@ -29,6 +29,9 @@ extension OwnerCore {
         case .applied, .appliedInCycle:
             let turns = gates[slot].release()
             let actor = gates.id(of: slot).actor
+            if let first = turns.indices.first(where: { turns[$0].call != nil }) {
+                gates[slot].recordEnd(of: turns[first], at: now)
+            }
             if result == .appliedInCycle {
                 let text =
                     "is in a cycle of full inboxes, whose actors wait for each other. They continue in extra room"

@@ -25,6 +25,11 @@ extension OwnerCore {
     private mutating func wake(_ id: GateID) { gates[gates.open(id)].hasMail = true }
 
     private mutating func advanceGates(at time: OwnerTime) {
+        for index in gates.changed.indices {
+            let slot = gates.changed[index]
+            guard !gates[slot].waitsForCapacity else { continue }
+            for call in gates[slot].removeLateCalls(at: time.now) { finish(call, .timedOut) }
+        }
         gates.settleIdle()
         while let actor = owned.dueQueue.takeDue(at: time.logTime) { ready.add(actor) }
         let limit = max(settings.gateLimit + waits.callCount, gates.busyCount + 1)

@@ -96,7 +96,7 @@ struct OwnerCore {
     /// - Parameter count: how many ticks this one stands for.
     mutating func tick(count: Int, at now: Nanoseconds) {
         commits.tick(at: now, &effects)
-        if callCount > 0 { removeExpiredCalls(at: now) }
+        if callCount > 0 { removeLateCalls(at: now) }
         if !waits.isEmpty { effects.append(.readCapacities(waits.receivers)) }
         ticksSinceSweep += count
         if ticksSinceSweep >= settings.idleTicks {
@@ -143,14 +143,15 @@ struct OwnerCore {
         effects.append(.finish(call, outcome))
     }
 
-    /// Releases the capacity of asks that have timed out behind a slow turn. An ask that waits for a full inbox fails a
-    /// little earlier, so that its caller learns the reason.
-    private mutating func removeExpiredCalls(at now: Nanoseconds) {
+    /// Refuses the asks that are due behind a slow turn. An ask that waits for a full inbox fails a little earlier, so
+    /// that its caller learns the reason even with a short timeout.
+    private mutating func removeLateCalls(at now: Nanoseconds) {
         for slot in gates.busy {
             let waitsForCapacity = gates[slot].waitsForCapacity
-            let limit = waitsForCapacity ? now + 3 * settings.times.tick : now
-            let expired = removeCalls(at: slot) { $0.expiresAt <= limit }
-            for call in expired { finish(call, waitsForCapacity ? .failed(.receiverFull) : .timedOut) }
+            let limit = waitsForCapacity ? now + 2 * settings.times.tick : now
+            for call in removeCalls(at: slot, where: { $0.dueAt <= limit }) {
+                finish(call, waitsForCapacity ? .failed(.receiverFull) : .timedOut)
+            }
         }
     }
 

@@ -12,11 +12,13 @@ struct TurnReleaser {
     private var endedTurns = EndedTurns()
     /// For failed calls, by kind.
     private var warnings: [ClusterName: FailureWarnings] = [:]
+    private var itemFailures: ItemFailureQuota
 
     init(_ local: LocalServer, _ durable: DurableOptions, noticeSender: ActorRef<Notice>) {
         self.local = local
         self.durable = durable
         self.noticeSender = noticeSender
+        itemFailures = ItemFailureQuota(interval: local.times.warningInterval)
     }
 
     mutating func release(_ turns: [HeldTurn], of actor: ActorKey, to outboxes: inout Outboxes) {
@@ -62,7 +64,7 @@ struct TurnReleaser {
         local.log(level, about: actor, "has failed a caller's message: " + String(forLog: failure.shortened))
     }
 
-    private func publish(_ turn: HeldTurn, of actor: ActorKey) {
+    private mutating func publish(_ turn: HeldTurn, of actor: ActorKey) {
         for var notice in turn.notices {
             notice.releasedAt = local.now
             noticeSender.send(notice)
@@ -75,7 +77,8 @@ struct TurnReleaser {
             default: false
             }
         }
-        local.log(needsOperator ? .error : .warning, about: actor, String(forLog: warning.shortened))
+        let (level, note) = itemFailures.level(needsOperator ? .error : .warning, of: actor, at: local.now)
+        local.log(level, about: actor, String(forLog: warning.shortened) + note)
     }
 }
 
@@ -89,9 +92,15 @@ extension String {
 }
 
 extension LocalServer {
-    func log(_ level: LogLine.Level, about actor: ActorKey, _ text: String) {
+    func log(
+        _ level: LogLine.Level,
+        about actor: ActorKey,
+        _ text: String,
+        file: StaticString = #fileID,
+        line: Int = #line
+    ) {
         let fields = ["kind": actor.kind.text, "key": actor.key.text]
-        log(level, "the durable actor \(actor) \(text)", fields)
+        log(level, "the durable actor \(actor) \(text)", fields, file: file, line: line)
     }
 
     fileprivate func log(_ line: TurnLine, of actor: ActorKey) {

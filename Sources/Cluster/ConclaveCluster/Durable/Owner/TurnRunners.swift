@@ -7,6 +7,9 @@ import Synchronization
 struct TurnBatch: Sendable {
     typealias Result = (gate: Gates.Slot, turns: [HeldTurn], activation: Activation?)
 
+    /// A batch starts no further call this long after its first.
+    static let callTime: Nanoseconds = 10_000_000
+
     let gate: Gates.Slot
     let actor: ActorKey
     let activation: Activation
@@ -73,6 +76,16 @@ final class RunnerState: @unchecked Sendable {
         work.withLock {
             guard let batch = $0.batch, let beganAt = $0.beganAt, beganAt != $0.logged else { return nil }
             return RunningTurn(runnerState: self, gate: batch.gate, actor: batch.actor, beganAt: beganAt)
+        }
+    }
+
+    /// Nil unless the turn of a call has run for so long that the batch will start no other.
+    fileprivate func finalCallCount(at now: Nanoseconds) -> (gate: Gates.Slot, count: Int)? {
+        work.withLock {
+            guard let batch = $0.batch, let running = $0.running, batch.inputs[running].call != nil,
+                now.since($0.beganAt ?? now) >= TurnBatch.callTime
+            else { return nil }
+            return (batch.gate, batch.inputs[...running].count { $0.call != nil })
         }
     }
 
@@ -163,6 +176,11 @@ struct TurnRunners {
         return runnerState.clear(after: reason)
     }
 
+    /// The batches that are in a slow turn, with the number of calls that each has started.
+    func slowBatches(at now: Nanoseconds) -> [(gate: Gates.Slot, count: Int)] {
+        runnerStates.values.compactMap { $0.finalCallCount(at: now) }
+    }
+
     /// Logs the turns that hang, the oldest first.
     ///
     /// In 30 s it names at most 100 keys, each once.
@@ -187,14 +205,14 @@ struct TurnRunners {
         let runnerState = RunnerState(isGuarded: isGuarded, in: local.root)
         let owner = context.myself
         let options = SpawnOptions.cancelling
-        let surprises = durable.hooks?.surprises
+        let hooks = durable.hooks
         let runner =
             if isGuarded {
                 try isolation.system(local, context).spawn(options: options) {
-                    TurnRunner(runnerState, owner, surprises)
+                    TurnRunner(runnerState, owner, hooks)
                 }
             } else {
-                try context.spawn(nil, options: options) { TurnRunner(runnerState, owner, surprises) }
+                try context.spawn(nil, options: options) { TurnRunner(runnerState, owner, hooks) }
             }
         context.monitor(runner) { .runnerEnded(runnerState, $0) }
         runnerStates[ObjectIdentifier(runnerState)] = runnerState
@@ -206,16 +224,27 @@ private struct TurnRunner: Behavior {
     private let runnerState: RunnerState
     private let owner: ActorRef<DurableOwner.Message>
     private let surprises: Surprise.Source?
+    private let callTime: DurableHooks.CallTime?
     private var isDelayed = false
+    /// The batch has run, and its simulated time passes.
+    private var hasRun = false
 
-    init(_ runnerState: RunnerState, _ owner: ActorRef<DurableOwner.Message>, _ surprises: Surprise.Source?) {
+    init(_ runnerState: RunnerState, _ owner: ActorRef<DurableOwner.Message>, _ hooks: DurableHooks?) {
         self.runnerState = runnerState
         self.owner = owner
-        self.surprises = surprises
+        surprises = hooks?.surprises
+        callTime = hooks?.callTime
     }
 
     mutating func receive(_ message: consuming Begin, _ context: borrowing Context<Begin>) {
         guard let batch = runnerState.work.withLock({ $0.batch }) else { return }
+        if exchange(&hasRun, with: false) { return owner.send(.ran(context.myself, runnerState)) }
+        if let time = callTime?(batch.actor.kind.text), let call = batch.inputs.firstIndex(where: { $0.call != nil }) {
+            batch.activation.run(Array(batch.inputs[...call]), awaitedCount: batch.awaitedCount, with: runnerState)
+            hasRun = true
+            context.after(runnerState.work.withLock { $0.turns.count > call } ? time : .zero, send: Begin())
+            return
+        }
         if let surprises, !exchange(&isDelayed, with: false),
             let time = surprises(Surprise(.lateTurn, batch.actor))
                 ?? (batch.hasTimer ? surprises(Surprise(.lateTimer, batch.actor)) : nil)

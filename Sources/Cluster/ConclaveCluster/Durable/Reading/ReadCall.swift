@@ -74,7 +74,7 @@ struct ReadCall {
             return (Array(shards).map { ($0, table.shards[$0]?.inboxes ?? [:]) }, table.counter)
         }
         let actors = shards.flatMap { shard, inboxes in
-            inboxes.compactMap { $0.value.mail.isEmpty ? nil : ActorKey($0.key, in: shard) }
+            inboxes.compactMap { $0.value.mailCount == 0 ? nil : ActorKey($0.key, in: shard) }
         }
         // Sorted, so that a simulation repeats.
         return (actors.sorted(), last)

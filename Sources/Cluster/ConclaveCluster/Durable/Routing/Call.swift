@@ -1,3 +1,4 @@
+import Conclave
 import ConclaveClusterState
 import ConclaveRemote
 import RaftCore
@@ -24,8 +25,10 @@ final class Call: Sendable {
     let actor: ActorKey
     let request: Request?
     let message: [UInt8]
-    /// When the ask times out, on this process's clock. No turn starts from then on. `.max` for a send.
+    /// When the ask times out, on this process's clock. `.max` for a send. Another server gets only `dueAt`.
     let expiresAt: Nanoseconds
+    /// No turn starts from this time on: see `StartRule`.
+    let dueAt: Nanoseconds
     let origin: ServerProcess
     /// Counts the calls of the origin.
     let number: UInt64
@@ -37,6 +40,7 @@ final class Call: Sendable {
         request: Request?,
         message: [UInt8],
         expiresAt: Nanoseconds,
+        timeout: Nanoseconds = 0,
         from origin: ServerProcess,
         number: UInt64,
         trace: String? = nil
@@ -45,6 +49,8 @@ final class Call: Sendable {
         self.request = request
         self.message = message
         self.expiresAt = expiresAt
+        let margin = Nanoseconds(count: StartRule.margin(of: timeout.count))
+        dueAt = expiresAt == .max ? .max : expiresAt - min(expiresAt, margin)
         self.origin = origin
         self.number = number
         self.trace = trace

@@ -42,6 +42,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior, Sendable {
                 let send = reservation.flatMap { $0 as? AcceptedSend }
                 let offer = send == nil ? reservation.flatMap { $0 as? AcceptedOffer } : nil
                 var pending = try makePendingCall(message, send?.message ?? offer?.message, for: key, requestID)
+                if !pending.replies.isEmpty { pending.front = ActorHandle(context.myself).identity }
                 if let offer {
                     pending.claim = .offer(reservation: offer.reservation)
                 } else if let ticket, send == nil {
@@ -88,7 +89,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior, Sendable {
         _ id: RequestID?
     ) throws -> PendingCall {
         let encoded = try accepted ?? EncodedMessage(message, registry.options)
-        let (expiresAt, remaining) = expiry(of: encoded.replies)
+        let (expiresAt, remaining, timeout) = expiry(of: encoded.replies)
         let request = try id.map { id in
             let timeout = Nanoseconds(id.timeout)
             let waited = timeout - min(remaining, timeout)
@@ -103,6 +104,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior, Sendable {
             request: request,
             message: encoded.bytes,
             expiresAt: expiresAt,
+            timeout: timeout,
             from: local.own,
             number: admission.nextNumber(),
             trace: registry.options.instrument?.boundedTrace
@@ -110,11 +112,13 @@ struct DurableFront<Actor: DurableBehavior>: Behavior, Sendable {
         return PendingCall(call: call, replies: encoded.replies, type: Actor.Message.self, share: share)
     }
 
-    /// When the last of the asks times out, and how long that is from now.
-    private func expiry(of replies: [any CallerReply]) -> (at: Nanoseconds, remaining: Nanoseconds) {
-        guard !replies.isEmpty else { return (.max, .max) }
-        let remaining = replies.reduce(0) { max($0, Nanoseconds($1.remainingTime)) }
-        return (remaining < Call.longestTime ? local.now + remaining : .max, remaining)
+    /// When the last of the asks times out, how long that is from now, and its whole timeout.
+    private func expiry(of replies: [any CallerReply]) -> (at: Nanoseconds, remaining: Nanoseconds, Nanoseconds) {
+        guard !replies.isEmpty else { return (.max, .max, 0) }
+        var last = replies[0].times
+        for reply in replies.dropFirst() { if case let times = reply.times, times > last { last = times } }
+        let remaining = Nanoseconds(last.remaining)
+        return (remaining < Call.longestTime ? local.now + remaining : .max, remaining, Nanoseconds(last.timeout))
     }
 }
 

@@ -26,7 +26,7 @@ struct OperatorFront: Behavior {
         let isLast: Bool
 
         var isAwaited: Bool { reply.isAwaited }
-        var remainingTime: Duration { reply.remainingTime }
+        var times: (remaining: Duration, timeout: Duration) { reply.times }
 
         func succeed(_ bytes: [UInt8]) { collector.answers.withLock { $0.append(.success(bytes)) } }
 
@@ -50,6 +50,7 @@ struct OperatorFront: Behavior {
             request: .init(id: message.requestID, digest: message.message.digest, askedAt: local.now.signed),
             message: message.message.bytes,
             expiresAt: remaining < Call.longestTime ? local.now + remaining : .max,
+            timeout: Nanoseconds(message.reply.times.timeout),
             from: local.own,
             number: admission.nextNumber()
         )

@@ -10,7 +10,7 @@ struct PacketTime {
 
 /// What routers and owners send each other. The first byte is 1, and changes with the format.
 ///
-/// Calls travel with their times: how long the ask has waited, and how long it still will. If one of them has a
+/// Calls travel with their times: how long the ask has waited, and how long it still may. If one of them has a
 /// trace, they also travel with their traces.
 enum Packet: Sendable {
     case calls([RoutedCall])
@@ -121,7 +121,7 @@ enum Packet: Sendable {
 extension FieldWriter {
     /// In nanoseconds. The remaining time is written plus one, and 0 means no limit.
     fileprivate mutating func putTimes(of call: Call, at now: Nanoseconds) {
-        let remaining = call.expiresAt - min(call.expiresAt, now)
+        let remaining = call.dueAt - min(call.dueAt, now)
         put(short: remaining < Call.longestTime ? remaining + 1 : 0)
         guard let request = call.request else { return }
         put(request.digest)

@@ -23,6 +23,8 @@ struct PendingCall: Sendable {
     var replies: [any CallerReply]
     let type: Any.Type
     let share: CallBudget.Share
+    /// The actor that has received the message. Nil for an operator's.
+    var front: ObjectIdentifier?
     var claim = Claim.unconfirmed
     var isInFlight = false
     /// Its key has a route of its own: see `RouteID`.
@@ -70,7 +72,7 @@ struct PendingCall: Sendable {
             return
         case .thrown(let thrown): error = unpack(thrown, registry)
         case .failed(let failure) where failure.reason == .timeout && !replies.isEmpty:
-            for reply in replies where reply.isAwaited { reply.fail(AskError.timeout) }
+            for reply in replies where reply.isAwaited { reply.fail(TooLate(in: front)) }
             return
         case .failed(let failure): error = failure
         case .moved: preconditionFailure("a call that was refused must be sent again")
@@ -104,7 +106,8 @@ struct PendingCall: Sendable {
 /// A caller's `Reply`, whatever its value.
 protocol CallerReply: Sendable {
     var isAwaited: Bool { get }
-    var remainingTime: Duration { get }
+    /// See `Reply.times`.
+    var times: (remaining: Duration, timeout: Duration) { get }
     func succeed(_ bytes: [UInt8])
     func fail(_ error: any Error)
 }
@@ -116,7 +119,7 @@ private struct TypedReply<Value: Decodable>: CallerReply {
     let reply: Reply<Value>
 
     var isAwaited: Bool { reply.isAwaited }
-    var remainingTime: Duration { reply.remainingTime }
+    var times: (remaining: Duration, timeout: Duration) { reply.times }
 
     func succeed(_ bytes: [UInt8]) {
         // SAFETY: the cast is to the type that `reply` has.

@@ -190,6 +190,14 @@ struct RouterCore {
         removeIdleKeyRoutes()
     }
 
+    /// Refuses the asks that are due, and still wait for their key's window.
+    mutating func refuseLateCalls(at now: Nanoseconds) {
+        guard keys.waitingCount > 0 else { return }
+        for pending in keys.removeWaiting(onlyAsks: true, where: { $0.call.dueAt <= now }) {
+            endings.append(.end(pending, .timedOut))
+        }
+    }
+
     /// Lets the calls leave that the events have freed. Returns false if another round must follow before any event.
     ///
     /// - Parameter abandoned: among `callsToDispatch`.
@@ -369,7 +377,7 @@ struct RouterCore {
 }
 
 extension CallOutcome {
-    /// The ask has timed out before its turn could start. The caller gets `AskError.timeout`.
+    /// The ask's turn has not started in time, and never will. See `TooLate`.
     static let timedOut = failed(ClusterError(.timeout, "the ask has timed out"))
 }
 

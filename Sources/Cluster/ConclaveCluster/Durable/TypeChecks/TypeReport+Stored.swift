@@ -70,7 +70,7 @@ private struct FullCheck {
         }
         if let state { check(StoredValue(state, of: actor)) }
         guard let inbox else { return }
-        for item in inbox.mail + inbox.timers + inbox.setAside { check(StoredValue(item, of: actor)) }
+        for item in inbox.allItems { check(StoredValue(item, of: actor)) }
     }
 
     private mutating func check(_ record: JobRecord) {

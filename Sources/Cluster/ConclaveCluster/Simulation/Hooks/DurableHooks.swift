@@ -2,6 +2,10 @@ package import ConclaveClusterState
 
 /// All that a simulation adds to durable actors.
 package struct DurableHooks: Sendable {
+    package typealias CallTime = @Sendable (_ kind: String) -> Duration?
+
+    /// How long the turn of a call takes, because a simulated handler takes no time. Each is then a batch of its own.
+    package var callTime: CallTime?
     /// Called with the actor's name if a handler sends a message without its `Turn`.
     package var onDirectSend: (@Sendable (String) -> Void)?
     /// If set, each turn of `receiveReadOnly` is checked. Called with the actor's name if the state has changed.
