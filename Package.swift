@@ -389,6 +389,7 @@ let package = Package(
             path: "Tests/Programs/LineServers"
         ),
         .executableTarget(name: "TrimLoad", dependencies: ["Conclave"], path: "Tests/Programs/TrimLoad"),
+        .executableTarget(name: "QueueLoad", dependencies: ["ConclaveSimulation"], path: "Tests/Programs/QueueLoad"),
         .executableTarget(name: "SeedLoad", dependencies: ["ConclaveSimulation"], path: "Tests/Programs/SeedLoad"),
         .executableTarget(
             name: "InspectedBank",

@@ -309,6 +309,8 @@ benchmarks() {
     step "benchmark of the memory of an actor cluster" Scripts/bench/backup-memory "${load[@]}" --actors
     release_programs actor-bench
     step "comparison with the last release" Scripts/bench/against-release "${load[@]}"
+    release_programs QueueLoad
+    step "benchmark of overload" Scripts/bench/overload "${load[@]}"
     release_programs FailingLoad
     step "benchmark of failing paths" "$released/FailingLoad"
     release_programs TrimLoad

@@ -80,6 +80,9 @@ import Foundation
             return try await cluster.system.onWorkers {
                 try await durable.fill(numbers[0]..<numbers[1], callers: numbers[2])
             }
+        case ("pile-up", 1): return try await BacklogLoad(cluster: cluster).pileUp(count: numbers[0])
+        case ("drain", 0): return try await BacklogLoad(cluster: cluster).drain()
+        case ("time-writes", 1): return try await BacklogLoad(cluster: cluster).timeWrites { $0 == numbers[0] }
         case ("occupy-workers", 1): try BusyLoad.start(actors: numbers[0], in: cluster.system)
         case ("use-tokens", 0): try TokenLoad(cluster: cluster, journal: journal).start()
         case ("use-bank", 0): try bank.start()

@@ -10,7 +10,7 @@ enum ToolSubcommands {
         OptionSpec(
             name: "--profile",
             placeholder: "NAME",
-            help: "calm, net, disk, operators, slow, deploy or all (default all)"
+            help: "calm, net, disk, operators, slow, deploy, overload or all (default all)"
         ),
         OptionSpec(
             name: "--workload",
@@ -47,6 +47,9 @@ enum ToolSubcommands {
                   slow   like operators, with syncs of up to 1 s or round trips of 200 ms that are never repaired
                   deploy the servers of an actor cluster are stopped gracefully and restarted, also on slow disks and
                          across cut links; this profile has its own workload
+                  overload
+                         callers that time out and retry overload a durable key, a pool or a RaftClient, which must
+                         keep answering; this profile has its own workload and length
 
         The run ends at the first seed that fails. Its faults are reduced to those that are needed, and written to a
         scenario file, with a trace and, if the history is not linearizable, an HTML timeline. --scenario runs this file
@@ -177,6 +180,7 @@ enum ToolSubcommands {
         OptionSpec(name: "--all", help: "for keys: print all pages"),
         OptionSpec(name: "--job", help: "for keys, show, get, replace, remove: KIND is the kind of a job"),
         OptionSpec(name: "--revision", placeholder: "REV", help: "for replace, delete: the one that was read"),
+        OptionSpec(name: "--through", placeholder: "ID", help: "for drop: the last message to remove"),
         OptionSpec(name: "--request-id", placeholder: "ID", help: "a change acts once for its id (default: new)"),
         OptionSpec(name: "--csv", help: "for export: write CSV for a spreadsheet"),
         OptionSpec(name: "--semicolons", help: "for export: CSV with semicolons and decimal commas"),
@@ -187,7 +191,7 @@ enum ToolSubcommands {
         OptionSpec(name: "--partial", help: "for import: take an export that lacks its last line"),
         OptionSpec(name: "--dry-run", help: "for a change: only print its plan"),
         OptionSpec(name: "--plan", placeholder: "ID", help: "for a change: refuse any other plan than this one"),
-        OptionSpec(name: "--force", help: "for remove, import, migrate, backup, restore: override a refusal"),
+        OptionSpec(name: "--force", help: "for messages, remove, import, migrate, backup, restore: override a refusal"),
         OptionSpec(name: "--name", placeholder: "NAME", help: "for restore: the name of the new cluster"),
         OptionSpec(name: "--id", placeholder: "N", help: "for restore: the id of its server (default 1)"),
         OptionSpec(name: "--json", help: "print the inspector's JSON"),
@@ -208,6 +212,8 @@ enum ToolSubcommands {
           jobs                  jobs with three or more failed attempts
           jobs KIND KEY         all jobs that one key has started
           get KIND KEY          a state with its revision, to edit for replace
+          messages KIND KEY [FILE]
+                                a key's messages that wait or were set aside, as lines of JSON
           export KIND [FILE]    the states of a kind at one moment, as JSON Lines or CSV
           backup FILE           save all data of the cluster
           restore FILE DIR      fill an empty directory from a backup; it needs no inspector
@@ -221,6 +227,7 @@ enum ToolSubcommands {
           send KIND KEY JSON    send a message, such as '{"pay":{"cents":5}}', and print its answers
           replace KIND KEY JSON replace a state by what get has printed, or by a bare state with --revision
           delete KIND KEY       remove a key's state, timers and jobs
+          drop KIND KEY         remove a key's messages that wait or were set aside
           remove KIND           remove a kind that no server runs
           import KIND FILE      store all states of an export, or none
           export … --begin      follow the kind from now on

@@ -156,11 +156,11 @@ extension ClusterScenario: CustomStringConvertible {
                 guard value == "seed" else { throw TextError(line: line, "write settings=seed, or leave it out") }
                 drawsSettings = true
             case "operators":
-                life = ["seed": .operators, "slow": .slow, "deploy": .deploy][String(value)]
+                life = ["seed": .operators, "slow": .slow, "deploy": .deploy, "overload": .overload][String(value)]
                 guard life != nil else {
                     throw TextError(
                         line: line,
-                        "write operators=seed, operators=slow or operators=deploy, or leave it out"
+                        "write operators=seed, operators=slow, operators=deploy or operators=overload, or leave it out"
                     )
                 }
             default: throw TextError(line: line, "'> cluster' has no setting '\(name.excerpt)'")

@@ -16,9 +16,11 @@ package enum FaultProfile: String, CaseIterable, Sendable {
     case slow
     /// No plan, and a program of its own: operators stop and restart its servers. See `Deployments`.
     case deploy
+    /// No plan, and a program of its own: callers overload a queue. See `Overloads`.
+    case overload
 
-    /// Whether operators take the place of a plan.
-    package var isLife: Bool { self == .operators || self == .slow || self == .deploy }
+    /// Whether operators or callers take the place of a plan.
+    package var isLife: Bool { self == .operators || self == .slow || self == .deploy || self == .overload }
     var hasNetworkFaults: Bool { self == .net || self == .all }
     var hasDiskFaults: Bool { self == .disk || self == .all }
 }

@@ -58,6 +58,7 @@ package enum RaftSimulation {
             try ClusterLife(RaftProgram<Workload>(simulation, options), options).run()
         }
         if options.profile == .deploy { return try Deployments(simulation, options).run() }
+        if options.profile == .overload { return try Overloads(simulation, options).run() }
         if let workload = options.workload as? any ClusterWorkload.Type { return try run(workload) }
         let timeout = Duration.seconds(options.profile == .slow ? 5 : 1)
         return try ClusterLife(CounterProgram(simulation, timeout: timeout), options).run()
