@@ -2,8 +2,8 @@ import ConclaveCollections
 
 /// Copies the values that a build does not know from stored bytes into the build's new bytes.
 ///
-/// A field stays in the record with the same path, and goes when that record goes. An element of a list has no
-/// identity but its content, so it keeps its fields only while the build leaves it unchanged.
+/// A field stays in the record with the same path, and goes when that record goes. A nested record or an element of a
+/// list has no identity but its content, so it keeps its fields only while the build leaves it unchanged.
 struct Graft {
     /// It cannot be decided where an unknown value belongs.
     struct Ambiguity: Error {}
@@ -83,6 +83,12 @@ struct Graft {
     private func mergeFields(_ source: Int, _ target: Int) throws -> [UInt8] {
         let sources = old.children(at: source).filter { firstUnknown(in: $0.offset) != nil }
         var pending = Dictionary(sources.map { ($0.name, $0.offset) }) { $1 }
+        // The build may have replaced the whole record, such as an address, to which the fields do not belong.
+        if mode == .changed, source != 0, sources.contains(where: { firstUnknown(in: $0.offset)?.offset == $0.offset }),
+            !old.scan.marks[source].contains(.dictionary), old.fingerprint(at: source) != new.fingerprint(at: target)
+        {
+            throw Ambiguity()
+        }
         var content: [UInt8] = []
         func add(_ child: WireBytes.Child, of side: Side, _ value: some Sequence<UInt8>) {
             guard let name = child.field?.name else { return }

@@ -25,6 +25,7 @@ private enum CartMessage: Codable {
     case fill(NestedPlace, Reply<Done>)
     case visit(Reply<Done>)
     case changeList(Reply<Done>)
+    case changeOptional(Reply<Done>)
 }
 
 private struct Cart<Element: Line, Build: Version & SendableMetatype>: DurableBehavior {
@@ -55,6 +56,9 @@ private struct Cart<Element: Line, Build: Version & SendableMetatype>: DurableBe
         case .visit(let reply): reply(Done())
         case .changeList(let reply):
             list[0].quantity += 1
+            reply(Done())
+        case .changeOptional(let reply):
+            optional?.quantity += 1
             reply(Done())
         }
     }
@@ -107,6 +111,14 @@ private struct Cart<Element: Line, Build: Version & SendableMetatype>: DurableBe
         try deploy(Cart<Noted, Second>.self, key: "another")
         #expect(clusterFailure { try deploy(Cart<Remarked, Second>.self) } == .incompatible)
         try deploy(Cart<Bare, Second>.self)
+        #expect(try hasNote())
+    }
+
+    @Test("a build does not change a nested record that has a field of another build", .proves("durable-18"))
+    func changedRecord() throws {
+        try deploy(Cart<Noted, First>.self) { .fill(.optional, $0) }
+        #expect(clusterFailure { try deploy(Cart<Bare, First>.self) { .changeOptional($0) } } == .incompatible)
+        try deploy(Cart<Bare, First>.self)
         #expect(try hasNote())
     }
 

@@ -103,18 +103,18 @@ private struct StampedLine: Codable, HasUnstoredProperties {
 
     @Test("the values of a dictionary keep their unknown fields by key")
     func dictionaries() throws {
-        let changed = ColouredLine(name: "c", colour: "red")
-        let named = try rollBack(["x": lines[0], "y": lines[1]], to: [String: Line].self) {
-            $0 = ["x": Line(name: "c")]
-        }
-        #expect(named == ["x": changed])
+        let named = ["x": lines[0], "y": lines[1]]
+        #expect(try rollBack(named, to: [String: Line].self) { $0["y"] = nil } == ["x": lines[0]])
+        let replaced = clusterFailure { try rollBack(named, to: [String: Line].self) { $0["x"] = Line(name: "c") } }
+        #expect(replaced == .incompatible)
         // Such keys alternate with their values in a list.
         var table = Dictionary(
             uniqueKeysWithValues: (0..<50).map { (UUID(), ColouredLine(name: "a", colour: "\($0)")) }
         )
         let key = try #require(table.keys.first)
-        let result = try rollBack(table, to: [UUID: Line].self) { $0[key]?.name = "c" }
-        table[key]?.name = "c"
+        #expect(clusterFailure { try rollBack(table, to: [UUID: Line].self) { $0[key]?.name = "c" } } == .incompatible)
+        let result = try rollBack(table, to: [UUID: Line].self) { $0[key] = nil }
+        table[key] = nil
         #expect(result == table)
     }
 
@@ -122,7 +122,10 @@ private struct StampedLine: Codable, HasUnstoredProperties {
     func payloads() throws {
         enum Old: Codable { case open(Int), closed }
         enum New: Codable, Equatable { case open(by: String?, Int), closed }
-        #expect(try rollBack(New.open(by: "ann", 1), to: Old.self) { $0 = .open(2) } == .open(by: "ann", 2))
+        #expect(try rollBack(New.open(by: "ann", 1), to: Old.self) == .open(by: "ann", 1))
+        #expect(
+            clusterFailure { try rollBack(New.open(by: "ann", 1), to: Old.self) { $0 = .open(2) } } == .incompatible
+        )
         #expect(try rollBack(New.open(by: "ann", 1), to: Old.self) { $0 = .closed } == .closed)
         struct Short: CompactCodable {
             var x: Int
@@ -181,7 +184,8 @@ private struct StampedLine: Codable, HasUnstoredProperties {
             var value: Rest?, isBlocked: Bool?
         }
         #expect(clusterFailure { try open(store(old), as: Moved.self) } == .incompatible)
-        #expect(try rollBack(Extended(level: 1), to: Old.self) { $0.coupon = "c" } == Extended(coupon: "c", level: 1))
+        #expect(try rollBack(Extended(level: 1), to: Old.self) == Extended(level: 1))
+        #expect(try rollBack(Extended(), to: Old.self) { $0.coupon = "c" } == Extended(coupon: "c"))
         #expect(try rollBack(["k": [Extended(level: 1)]], to: [String: [Old]].self) == ["k": [Extended(level: 1)]])
     }
 
