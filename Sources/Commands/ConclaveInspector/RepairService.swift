@@ -49,6 +49,7 @@ final class RepairService: Sendable {
             case .invalid where error == .malformedPosition: throw HTTPRefusal.badRequest(advice).with(.positionLost)
             case .conflict where error == .exportOfOtherServer: throw conflict.with(.otherServer)
             case .conflict, .incompatible, .limit: throw conflict
+            case .requestIDReused: throw HTTPRefusal.badRequest(advice)
             default: throw error
             }
         } catch let error where !(error is HTTPRefusal) {

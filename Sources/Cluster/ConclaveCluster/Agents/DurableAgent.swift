@@ -60,8 +60,8 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
     /// A retry gets the first result. The id has 1 to 255 bytes, and is kept like that of any durable actor's request.
     /// A function that has thrown or was refused keeps no id, so its retry runs.
     ///
-    /// - Throws: also `ClusterError`, with `invalid` if the id was used for another function or other arguments, or
-    ///   with `alreadyDone` if the first result is no longer kept.
+    /// - Throws: also `ClusterError`, with `requestIDReused` if the id was used for another function or other
+    ///   arguments, or with `alreadyDone` if the first result is no longer kept.
     public func call<Function: AgentFunction<State>>(
         _ function: Function,
         requestID: String,

@@ -288,7 +288,7 @@ extension Repair.Request {
 }
 
 extension RepairAnswer {
-    static let idTaken = ClusterError(.invalid, "another repair has used this request id. Choose a new one")
+    static let idTaken = ClusterError(.requestIDReused, "another repair has used this request id. Choose a new one")
     static let lostImport = ClusterError(
         .conflict,
         "the cluster does not have the earlier lines. Begin the import again"

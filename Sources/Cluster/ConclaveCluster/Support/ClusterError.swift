@@ -38,6 +38,8 @@ public struct ClusterError: Error, Hashable, Sendable, CustomStringConvertible {
         public static let outcomeUnknown = Reason(description: "outcomeUnknown")
         /// The durable actor has handled the request, but its answer is not available.
         public static let alreadyDone = Reason(description: "alreadyDone")
+        /// Another message has used this request id, and has taken effect. It may be an earlier form of this request.
+        public static let requestIDReused = Reason(description: "requestIDReused")
         /// The build that owns a durable actor cannot use its state or the message. Nothing has changed.
         public static let incompatible = Reason(description: "incompatible")
     }

@@ -43,7 +43,9 @@ import Testing
             PoolError.workerEnded, PoolError.workerFailed(PoolError.queueFull), AgentError.runnerEnded(.killed),
             OutcomeUnknown(), AnswerLost(), ChangeRefused(.anotherLeads), SessionRefusal.unknownSession,
         ]
-        let reasons: [ClusterError.Reason] = [.outcomeUnknown, .alreadyDone, .timeout, .noMajority, .stopped]
+        let reasons: [ClusterError.Reason] = [
+            .outcomeUnknown, .alreadyDone, .requestIDReused, .timeout, .noMajority, .stopped,
+        ]
         for reason in reasons { errors.append(ClusterError(reason, reason.description)) }
         for error in errors { #expect(error.mayHaveTakenEffect == true, "\(error)") }
     }

@@ -151,14 +151,14 @@ private struct Lobby: DurableBehavior {
         }
         for server in world.running {
             #expect(try ask(server, 5) == 5)
-            #expect(clusterFailure { try ask(server, 5, refunds: true) } == .invalid)
+            #expect(clusterFailure { try ask(server, 5, refunds: true) } == .requestIDReused)
             let error = #expect(throws: ClusterError.self) { try ask(server, 6) }
-            #expect(error?.reason == .invalid)
+            #expect(error?.reason == .requestIDReused)
             #expect(error?.description.contains("other arguments. That message has taken effect") == true)
         }
         // An id that has lost its answer keeps its digest.
         for id in 0..<64 { _ = try ask(Self.first, id: "\(id)", 0) }
-        #expect(clusterFailure { try ask(Self.first, 6) } == .invalid)
+        #expect(clusterFailure { try ask(Self.first, 6) } == .requestIDReused)
         #expect(clusterFailure { try ask(Self.first, 5) } == .alreadyDone)
     }
 

@@ -163,7 +163,7 @@ final class BankLoad: Sendable {
         } catch let error as ClusterError where error.reason == .limit && !hasRequestID {
             update { (model) throws(Violation) in try model.refuse(id) }
             throw error
-        } catch let error as ClusterError where [.invalid, .incompatible].contains(error.reason) {
+        } catch let error as ClusterError where [.invalid, .incompatible, .requestIDReused].contains(error.reason) {
             runState.fail("request ids", "payment \(id) was refused: \(error)")
         }
     }

@@ -86,7 +86,7 @@ final class SessionLoad: Sendable {
                 _ = try await program.services.ask("till-\(id)", requestID: "\(id)", timeout: timeout) {
                     .pay(id, session: key, $0)
                 }
-            } catch let error as ClusterError where error.reason == .invalid {
+            } catch let error as ClusterError where [.invalid, .requestIDReused].contains(error.reason) {
                 return runState.fail("request ids", "a retry of payment \(id) for \(key) was refused: \(error)")
             }
             state.withLock { [now = runState.simulation.time] in $0.model.confirm(payment: id, at: now) }

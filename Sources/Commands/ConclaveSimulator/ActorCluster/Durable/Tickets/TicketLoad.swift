@@ -72,7 +72,7 @@ final class TicketLoad: Sendable {
         let key = TicketModel.key(of: step)
         let hasState = step > TicketModel.keys.count && !TicketModel.deletes(step - TicketModel.keys.count)
         if method != .turn, hasState {
-            try await failing(for: [.invalid], program) {
+            try await failing(for: [.invalid, .requestIDReused], program) {
                 try await repair(step, by: method, program, timeout: timeout)
             }
         } else {
