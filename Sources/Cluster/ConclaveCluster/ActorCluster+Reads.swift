@@ -9,7 +9,7 @@ extension ActorCluster {
     /// let order = try await cluster.state(of: Order.self, key: "17")
     /// ```
     ///
-    /// The read is linearizable. Like an ask, it comes after the sends that turns have committed to the key before it.
+    /// The read is linearizable. It waits for the sends that turns have committed to the key before it.
     /// A key without state gives the value of `init()`. The calling task decodes, and readers may share the value.
     ///
     /// - Throws: `CancellationError`; `ClusterError`, with `noMajority`, `timeout`, `limit` or `stopped`, with
@@ -111,7 +111,7 @@ extension ActorCluster {
     private func storedStates(of actors: [ActorKey], timeout: Duration) async throws -> [StoredState?] {
         var call = ReadCall(durableActors, timeout: timeout)
         let (states, last) = try await call.look { table, _ -> ([StoredState?]?, UInt64)? in
-            let mustWait = actors.contains { table.awaitedSends(of: $0) != nil }
+            let mustWait = actors.contains { table.firstUnhandledSend(of: $0) != nil }
             return (mustWait ? nil : actors.map { table.state(of: $0) }, table.counter)
         }
         if let states { return states }

@@ -157,7 +157,7 @@ private struct Twins: DurableAgentState {
         for id in servers.servers { servers.cutPower(id) }
         for id in servers.servers { try servers.restart(id) }
         #expect(try earn(5, id: "first", through: 3) == 15)
-        #expect(clusterFailure { try earn(6, id: "first", through: 3) } == .invalid)
+        #expect(clusterFailure { try earn(6, id: "first", through: 3) } == .requestIDReused)
         #expect(try servers.state(of: Purse.self, key: "ann")?.coins == 16)
     }
 
@@ -299,7 +299,8 @@ private struct Twins: DurableAgentState {
         try pair.home.host(Shopper.self).send(.shop, to: "ann")
         try pair.simulation.advance(by: .seconds(5))
         try pair.simulation.run { () async throws in
-            #expect(try await purse.state().coins == 10)
+            #expect(await clusterReason { _ = try await purse.state(timeout: .seconds(1)) } == .timeout)
+            #expect(try await purse.call(Earn(coins: 0)) == 10)
             try await purse.wait(timeout: .seconds(20)) { $0.coins == 11 }
             #expect(try await pair.home.durableActors.setAsideMessages().count == 1)
         }
@@ -317,7 +318,9 @@ private struct Twins: DurableAgentState {
         try pair.simulation.run {
             let purse = try pair.home.agent(Purse.self, key: "ann")
             #expect(try await purse.call(Earn(coins: 1), requestID: "1") == 11)
-            #expect(await clusterReason { _ = try await purse.call(Spend(coins: 1), requestID: "1") } == .invalid)
+            #expect(
+                await clusterReason { _ = try await purse.call(Spend(coins: 1), requestID: "1") } == .requestIDReused
+            )
         }
     }
 

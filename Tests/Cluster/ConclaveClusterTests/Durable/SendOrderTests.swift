@@ -74,6 +74,39 @@ import Testing
         #expect(try world.ask("b", timeout: .milliseconds(900)) == [])
     }
 
+    @Test("a read waits for a failing send, or names the key and the cause", .proves("read-1"), arguments: [1, 3])
+    func readOfFailingKey(servers: Int) throws {
+        let world = try makeWorld(servers: servers)
+        let cluster = try world.cluster(NodeID(1))
+        func read(timeout: Duration) throws -> [Int] {
+            try world.simulation.run { try await cluster.state(of: Journal.self, key: "b", timeout: timeout).entries }
+        }
+        try world.ask("a", .send([.failUnlessItHas(0), .append(1)], to: "b"))
+        let error = #expect(throws: ClusterError.self) { try read(timeout: .milliseconds(500)) }
+        #expect(error?.description.contains(#""b""#) == true && error?.description.contains("Refusal") == true)
+        try world.ask("b", .append(0))
+        #expect(try read(timeout: .seconds(5)) == [0, 1])
+    }
+
+    @Test("no ask overtakes a send that has found the cluster full", .proves("durable-27"), arguments: [1, 3])
+    func fullCluster(servers: Int) throws {
+        let world = try makeWorld(servers: servers) { $0.memoryLimitBytes = 64 << 20 }
+        let journals = try world.journals()
+        // A timer needs no further memory, and its send replaces it.
+        let send = Journal.Step.send([.pad(bytes: 255_000), .append(1)], to: "b")
+        try world.ask("a", .start("t", milliseconds: 60_000, repeats: false, [send]))
+        let count = try (0..<200).prefix { key in
+            try world.simulation.run {
+                (try? await journals.ask("\(key)") { .init(steps: [.pad(bytes: 250_000)], reply: $0) }) != nil
+            }
+        }.count
+        try #require(count < 200)
+        try world.simulation.advance(by: .seconds(63))
+        #expect(clusterFailure { try world.ask("b") } == .limit)
+        for key in 0..<3 { try world.ask("\(key)", .delete) }
+        #expect(try world.ask("b", timeout: .seconds(10)) == [1])
+    }
+
     @Test("after a crash, an ask waits for the send that the owner has held", .proves("durable-13", "durable-27"))
     func crashedOwner() throws {
         let world = try DurableWorld()

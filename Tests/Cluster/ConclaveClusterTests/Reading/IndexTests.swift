@@ -120,12 +120,15 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
             #expect(early?.reason == .timeout)
             #expect(try await cluster.state(of: Journal.self, key: "slow").entries == [1])
         }
-        try world.ask("a", .send([.append(2)], to: "slow"), .send([.failUnlessItHas(9)], to: "failing"))
+        try world.ask("a", .send([.append(2)], to: "slow"))
         try world.simulation.run { () async throws in
             #expect(try await index.find(2, timeout: .seconds(3)).keys == ["slow"])
-            #expect(
-                try await cluster.state(of: Journal.self, key: "failing", timeout: .milliseconds(200)).entries == []
-            )
+        }
+        try world.ask("a", .send([.failUnlessItHas(9)], to: "failing"))
+        try world.simulation.run { () async throws in
+            let error = await refusal { try await index.count(2, timeout: .seconds(3)) }
+            #expect(error?.description.contains(#""failing""#) == true)
+            #expect(try await index.count(2, timeout: .seconds(20)) == 1, "the send is set aside by then")
         }
     }
 

@@ -206,6 +206,8 @@ struct Gate: Sendable {
         return held.prefix(firstCall).last { $0.handledSend != nil }?.handledSend ?? 0
     }
 
+    var commitsOneSend: Bool { inFlightCount == 1 && held[0].handledSend != nil }
+
     /// A call in flight has overtaken a send. All held turns run again.
     mutating func yieldToSends() {
         rollBack()

@@ -67,9 +67,8 @@ extension OwnerCore {
             gates.passivate(slot)
         case .tooLate: refuse(slot, .tooOld, .ordinary)
         case .noCapacity, .outOfOrder: postpone(slot, needsCapacity: result == .noCapacity, at: now)
-        case .noSpace:
-            let text = "the cluster's memory limit is reached or its disks are full. Nothing has changed"
-            refuse(slot, ClusterError(.limit, text + ". Delete actors, or give the servers more room"), .obstacle)
+        case .noSpace where gates[slot].commitsOneSend: waitForSpace(slot, at: now)
+        case .noSpace: refuse(slot, .clusterFull, .obstacle)
         case .stale, nil:
             let (calls, inFlight) = gates[slot].close()
             gates.passivate(slot)
@@ -102,6 +101,15 @@ extension OwnerCore {
         if turn.call != nil { gates[slot].waitsForCapacity = true }
     }
 
+    /// The send stays the next one, and its callers wait. A stored failure would let them overtake it.
+    private mutating func waitForSpace(_ slot: Gates.Slot, at now: Nanoseconds) {
+        let id = gates.id(of: slot)
+        _ = gates[slot].postpone()
+        gates.passivate(slot)
+        waits.addWaitForSpace(id, at: now)
+        report(.noSpace, about: id.actor, at: now, "has a message that must wait: \(ClusterError.clusterFull)")
+    }
+
     mutating func endWaits(_ capacities: [ActorKey: InboxCapacity], at now: Nanoseconds) {
         for wait in waits.takeEnded(capacities, at: now) {
             if wait.isItem {
@@ -122,7 +130,7 @@ extension OwnerCore {
 
     /// What may affect many actors at once, or one for a long time.
     enum WarningKind: Hashable {
-        case fullInbox, cycle, failedServer
+        case fullInbox, cycle, failedServer, noSpace
     }
 
     /// Logs each kind of problem at most once in 15 leases.
@@ -139,6 +147,11 @@ extension OwnerCore {
 }
 
 extension ClusterError {
+    static let clusterFull = ClusterError(
+        .limit,
+        "the cluster's memory limit is reached or its disks are full. Nothing has changed. "
+            + "Delete actors, or give the servers more room"
+    )
     static let receiverFull = ClusterError(
         .limit,
         "a turn of this actor waits for room in a full inbox. This message has had no effect. Try again later"

@@ -143,14 +143,15 @@ struct OwnerCore {
         effects.append(.finish(call, outcome))
     }
 
-    /// Refuses the asks that are due behind a slow turn. An ask that waits for a full inbox fails a little earlier, so
+    /// Refuses the asks that are due behind a slow turn. An ask that waits for room fails a little earlier, so
     /// that its caller learns the reason even with a short timeout.
     private mutating func removeLateCalls(at now: Nanoseconds) {
         for slot in gates.busy {
-            let waitsForCapacity = gates[slot].waitsForCapacity
-            let limit = waitsForCapacity ? now + 2 * settings.times.tick : now
+            var obstacle: ClusterError? = gates[slot].waitsForCapacity ? .receiverFull : nil
+            if waits.waitsForSpace(gates.id(of: slot)) { obstacle = .clusterFull }
+            let limit = obstacle != nil ? now + 2 * settings.times.tick : now
             for call in removeCalls(at: slot, where: { $0.dueAt <= limit }) {
-                finish(call, waitsForCapacity ? .failed(.receiverFull) : .timedOut)
+                finish(call, obstacle.map { .failed($0) } ?? .timedOut)
             }
         }
     }

@@ -26,7 +26,12 @@ struct WaitingTurns {
     /// May include turns that have run or timed out since. Ending their wait is harmless.
     private var waits: [Wait] = []
     private var heldInboxes: Set<GateID> = []
+    /// The gates whose next send has found the cluster full. They wait until `retriesAt`.
+    private var spaceWaits: Set<GateID> = []
     private(set) var callCount = 0
+
+    /// Each attempt takes some of the space that a full disk has left for deletions.
+    private static let spacePause: Nanoseconds = 5_000_000_000
 
     var isEmpty: Bool { waits.isEmpty }
 
@@ -39,6 +44,14 @@ struct WaitingTurns {
         if wait.isItem { heldInboxes.insert(wait.id) } else { callCount += 1 }
     }
 
+    func waitsForSpace(_ id: GateID) -> Bool { !spaceWaits.isEmpty && spaceWaits.contains(id) }
+
+    mutating func addWaitForSpace(_ id: GateID, at now: Nanoseconds) {
+        heldInboxes.insert(id)
+        guard spaceWaits.insert(id).inserted else { return }
+        waits.append(Wait(id, isItem: true, receivers: [], retriesAt: now + Self.spacePause))
+    }
+
     /// Use this when the turn of a call has changed the inbox, because it may have removed the item that waits.
     mutating func releaseInbox(of id: GateID) { if !heldInboxes.isEmpty { heldInboxes.remove(id) } }
 
@@ -47,6 +60,13 @@ struct WaitingTurns {
         var capacities = capacities
         var ended = [Wait]()
         for var wait in exchange(&waits, with: []) {
+            if wait.isItem, waitsForSpace(wait.id) {
+                guard now >= wait.retriesAt else {
+                    waits.append(wait)
+                    continue
+                }
+                spaceWaits.remove(wait.id)
+            }
             // Only the first full inbox counts, as in the table's search for cycles.
             if let lacking = wait.needs.first(where: { $0.count > capacities[$0.receiver]?.free ?? 0 }) {
                 if capacities[lacking.receiver] != nil { wait.needs = [lacking] }

@@ -52,10 +52,15 @@ struct ReadCall {
 
     /// Waits until these actors have received their sends, up to the one with the id `last`.
     mutating func awaitSends(to actors: [ActorKey], through last: UInt64) async throws {
+        let reads = directory.access.replica.view.reads
+        func obstacle(for actor: ActorKey) -> String {
+            let cause = reads.attempt { table, _ in table.obstacle(toSendsOf: actor) }
+            return "\(actor) has not handled its earlier sends in time, because "
+                + (cause ?? "its turn is slow, or the cluster is full")
+        }
         for actor in actors {
-            let advice = "Check that a server hosts its kind, and that its turn does not hang"
-            _ = try await look(unless: "\(actor) has not handled its earlier sends in time. \(advice)") { table, _ in
-                (table.awaitedSends(of: actor)?.lowerBound ?? .max) > last ? true : nil
+            _ = try await look(unless: obstacle(for: actor)) { table, _ in
+                table.firstUnhandledSend(of: actor) ?? .max > last ? true : nil
             }
         }
     }
