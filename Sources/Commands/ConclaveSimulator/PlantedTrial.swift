@@ -201,6 +201,7 @@ extension PlantedBug {
         case .lateCall: "late calls"
         case .ownClock: "fired early"
         case .askFirst: "has not received the send"
+        case .skippedSend: "has skipped the send"
         case .timerFirst: "overtook"
         case .sharedRoom: "while another key hangs"
         case .earlyJob: "before its commit"

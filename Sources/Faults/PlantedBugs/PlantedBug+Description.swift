@@ -18,7 +18,7 @@ extension PlantedBug {
         case .noEpochCheck, .earlyReply, .uncheckedRead, .sendOutsideCommit, .lateCall, .ownClock, .timerFirst,
             .askFirst,
             .sharedRoom, .earlyJob, .secondOutcome, .staleWatch, .unfairJobs, .stickyRetry, .lostCheckpoint,
-            .staleIndex, .missedDeletion, .blindMigration:
+            .staleIndex, .missedDeletion, .blindMigration, .skippedSend:
             .durable
         default: .raft
         }
@@ -68,6 +68,7 @@ extension PlantedBug {
         case .lateCall: "A call that has timed out is still sent and started, however old it is."
         case .ownClock: "Timers fire by the owner's own clock."
         case .askFirst: "An ask overtakes a committed send that its owner has not seen yet."
+        case .skippedSend: "A read skips a committed send whose turn has failed."
         case .timerFirst: "A due timer overtakes earlier sends."
         case .sharedRoom: "One key can take all of a router's capacity."
         case .earlyJob: "A job's work begins before its turn is committed."

@@ -19,8 +19,7 @@ package enum PlantedBug: String, CaseIterable, FaultSite {
     // Durable actors.
     case noEpochCheck, earlyReply, uncheckedRead, sendOutsideCommit, lateCall, ownClock, timerFirst, sharedRoom
     case askFirst, earlyJob, secondOutcome, staleWatch, unfairJobs, stickyRetry, lostCheckpoint, staleIndex
-    case missedDeletion
-    case blindMigration
+    case missedDeletion, blindMigration, skippedSend
 
     /// Lets the sites of `bug` fire on the calling thread while `body` runs. Nil plants nothing.
     package static func planting<Result>(_ bug: PlantedBug?, _ body: () throws -> Result) rethrows -> Result {

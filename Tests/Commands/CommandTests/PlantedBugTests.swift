@@ -44,7 +44,7 @@ import Testing
     @Test("each workload has its own trials, but Raft and the store share theirs")
     func trialsByWorkload() {
         let counts = [WorkloadKind.store, .register, .actors, .durable].map { PlantedTrial.trials(of: $0).count }
-        #expect(counts == [25, 25, 4, 18])
+        #expect(counts == [25, 25, 4, 19])
     }
 
     @Test("a stopped trial ends, with the scenario that it has found so far")

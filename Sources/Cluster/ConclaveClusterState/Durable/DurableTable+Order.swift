@@ -1,3 +1,5 @@
+import ConclaveFaultSites
+
 // Which sends come before a caller.
 extension DurableTable {
     /// The first and the last id of the sends that a caller of this actor must wait for. The outcome of a job
@@ -18,7 +20,7 @@ extension DurableTable {
     /// The id of the first send that a read must wait for, also in an inbox that is stuck. Nil if no send waits.
     package func firstUnhandledSend(of actor: ActorKey) -> UInt64? {
         guard mailCount > 0, let inbox = inbox(of: actor), inbox.lastPlainSend > 0 else { return nil }
-        return inbox.mail.first?.id
+        return PlantedBug.skippedSend.fires ? awaitedSends(of: actor)?.lowerBound : inbox.mail.first?.id
     }
 
     /// Why the actor's next send waits, as far as the table knows.

@@ -22,7 +22,7 @@ import Synchronization
 /// - `turns`: A turn whose handler throws, or that is refused with `limit`, changes nothing.
 /// - `order`: The sends of one process to one key keep their order. A send that is committed before a timer is due is
 ///   handled first. So is a send that is committed before an ask begins; this is checked unless an owner of the key
-///   fails meanwhile.
+///   fails meanwhile. A read or a query has each send that was committed before it began, also if its turn has failed.
 /// - `timers`: No timer fires early, or after it was cancelled, replaced or deleted. Cancelling, replacing and deleting
 ///   also remove a timer that is set aside.
 /// - `deletion`: The turn after a deletion finds the value of `init()`.
@@ -110,7 +110,11 @@ final class DurableWorkload: ActorWorkload {
     }
 
     func surround(_ body: () throws -> RaftRunReport) rethrows -> RaftRunReport {
-        try TicketLoad.$current.withValue(tickets) { try HandlerLog.$current.withValue(handlerLog, operation: body) }
+        try RelayLoad.$current.withValue(relays) {
+            try TicketLoad.$current.withValue(tickets) {
+                try HandlerLog.$current.withValue(handlerLog, operation: body)
+            }
+        }
     }
 
     func setUp(_ cluster: ActorCluster, in process: SimulatedProcess) throws -> DurableProgram {
@@ -224,6 +228,7 @@ struct DurableProgram: Sendable {
     let accounts: Keyed<Account>
     let sessions: Keyed<Session>
     let services: Keyed<Service>
+    let marks: DurableIndex<Service>
     let customers: Keyed<Customer>
     let profiles: Profiles
     let tickets: Tickets
@@ -236,6 +241,7 @@ struct DurableProgram: Sendable {
         accounts = try cluster.host(Account.self)
         sessions = try cluster.host(Session.self)
         services = try cluster.host(Service.self)
+        marks = try cluster.index(Service.self, by: "mark")
         customers = try cluster.host(Customer.self)
         profiles = try build == .old ? .old(cluster.host(OldProfile.self)) : .new(cluster.host(NewProfile.self))
         tickets =

@@ -14,9 +14,9 @@ struct Service: DurableBehavior {
         case list(forgetting: [Int], Reply<[Int]>)
         case ping(Reply<Done>?)
         /// Sends `mark` to a key.
-        case relay(to: String, Reply<Done>)
+        case relay(to: String, failsOnce: Bool, Reply<Done>)
         /// The padding outweighs the state, so that the turn does not fail on full disks.
-        case mark(padding: String)
+        case mark(failsOnce: Bool, padding: String)
         /// Whether `mark` has arrived.
         case isMarked(Ending, Reply<Bool>)
     }
@@ -26,6 +26,8 @@ struct Service: DurableBehavior {
     struct Unmarked: Error {}
 
     var runs: [Int] = []
+    /// The key, once `mark` has arrived.
+    var mark: String?
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
         switch consume message {
@@ -37,13 +39,19 @@ struct Service: DurableBehavior {
             runs.removeAll(where: Set(known).contains)
             reply(runs)
         case .ping(let reply): reply?()
-        case .relay(let key, let reply):
-            try turn.send(.mark(padding: String(repeating: " ", count: 64)), to: Self.self, key: key)
+        case .relay(let key, let failsOnce, let reply):
+            try turn.send(
+                .mark(failsOnce: failsOnce, padding: String(repeating: " ", count: 64)),
+                to: Self.self,
+                key: key
+            )
             reply()
-        case .mark: runs = [0]
+        case .mark(let failsOnce, _):
+            if failsOnce, RelayLoad.current?.isFirstTurn(of: turn.key) == true { throw Unmarked() }
+            mark = turn.key
         case .isMarked(let ending, let reply):
-            if ending == .throwsUnlessMarked, runs.isEmpty { throw Unmarked() }
-            reply(!runs.isEmpty)
+            if ending == .throwsUnlessMarked, mark == nil { throw Unmarked() }
+            reply(mark != nil)
             if ending != .reads { turn.delete() }
         }
     }
