@@ -61,8 +61,8 @@ actor Teller {
             let amount = Int.random(in: 1...30)
             do {
                 guard try await bank.pay(amount, from: names[0], to: names[1], id: "\(UUID())") else { continue }
-            } catch let error as ClusterError where error.reason == .alreadyDone {
-                // The account has had more than 64 requests since the first attempt, and keeps only the id.
+            } catch let error as ClusterError where error.reason == .answerLost {
+                // Memory was short, so the account has kept only the id. The payment may have been refused.
                 continue
             }
             goal?.count -= 1

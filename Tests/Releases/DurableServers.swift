@@ -232,7 +232,8 @@ final class DurableServers: Sendable {
             }
         } catch let error as RemoteError {
             return "thrown: \(error.text)"
-        } catch let error as ClusterError where error.reason == .alreadyDone {
+        } catch let error as ClusterError where ["answerLost", "alreadyDone"].contains("\(error.reason)") {
+            // The last release, which compiles this file too, has the second name.
             return "already done"
         } catch let error as ClusterError where error.reason == .outcomeUnknown {
             return "unknown"

@@ -116,7 +116,8 @@ final class BankLoad: Sendable {
                     .pay(amount, to: other, afterMilliseconds: delay, $0)
                 }
                 return journal.note("paid \(id) \(account) \(requested)")
-            } catch let error as ClusterError where error.reason == .alreadyDone {
+            } catch let error as ClusterError where ["answerLost", "alreadyDone"].contains("\(error.reason)") {
+                // The last release, which compiles this file too, has the second name.
                 return
             } catch {}
             // Pauses before the retry, so that a server without a majority is not asked in a tight loop.

@@ -61,7 +61,7 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
     /// A function that has thrown or was refused keeps no id, so its retry runs.
     ///
     /// - Throws: also `ClusterError`, with `requestIDReused` if the id was used for another function or other
-    ///   arguments, or with `alreadyDone` if the first result is no longer kept.
+    ///   arguments, or with `answerLost` if the first result is no longer kept.
     public func call<Function: AgentFunction<State>>(
         _ function: Function,
         requestID: String,

@@ -149,7 +149,7 @@ public struct DurableRepairs: Sendable {
             for (result, reader) in zip(answers, message.readers) {
                 receipt.answers.append(await answer(result, reader, timeout))
             }
-        } catch let error as ClusterError where error.reason == .alreadyDone {
+        } catch let error as ClusterError where error.reason == .answerLost {
             receipt.wasRepeated = true
         } catch {
             throw logged(Self.failure(ofAsk: error), request)

@@ -13,6 +13,8 @@ package final class ReplicaView: Sendable {
         var upkeepAt: Microseconds?
         /// See `DurableTable.freesMemoryAt`.
         var freesMemoryAt: Microseconds?
+        /// See `DurableTable.answerBytes`.
+        var answerBytes = 0
         var stuck = StuckInboxes.Report()
         /// How many snapshots the replica has restored.
         var restores = 0
@@ -63,7 +65,9 @@ package final class ReplicaView: Sendable {
 
     var content: Content { latest.withLock { $0 } }
 
-    /// These two copy less than `content`.
+    /// These copy less than `content`.
+    var answerBytes: Int { latest.withLock { $0.answerBytes } }
+    var version: StoredVersion { latest.withLock { $0.shards.version } }
     var ownership: Ownership { latest.withLock { $0.ownership } }
     var revision: Int { latest.withLock { $0.revision } }
 
@@ -108,6 +112,7 @@ package final class ReplicaView: Sendable {
             if mayReviewEarlier { $0.reviewsJobsAt = reviewsJobsAt }
             $0.upkeepAt = durable.upkeepAt
             $0.freesMemoryAt = durable.freesMemoryAt
+            $0.answerBytes = durable.answerBytes
             $0.nameCount = state.names.count
             if let someNames { $0.someNames = someNames }
             if isRestored { $0.restores += 1 }

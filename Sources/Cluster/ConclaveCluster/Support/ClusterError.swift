@@ -36,8 +36,9 @@ public struct ClusterError: Error, Hashable, Sendable, CustomStringConvertible {
         public static let stopped = Reason(description: "stopped")
         /// The message for a durable actor may or may not have taken effect. Retrying is safe with a request id.
         public static let outcomeUnknown = Reason(description: "outcomeUnknown")
-        /// The durable actor has handled the request, but its answer is not available.
-        public static let alreadyDone = Reason(description: "alreadyDone")
+        /// The durable actor has handled the request, but its answer is not available. That answer may have been a
+        /// refusal, so this is no success. A retry with the same request id fails in the same way.
+        public static let answerLost = Reason(description: "answerLost")
         /// Another message has used this request id, and has taken effect. It may be an earlier form of this request.
         public static let requestIDReused = Reason(description: "requestIDReused")
         /// The build that owns a durable actor cannot use its state or the message. Nothing has changed.

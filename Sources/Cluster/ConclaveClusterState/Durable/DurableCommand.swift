@@ -137,9 +137,9 @@ package enum DurableCommand: Equatable, Sendable {
 
     /// Does what needs no turn: removes what has expired, follows a step of the time of day, and reviews the jobs.
     ///
-    /// A server that is short of memory sets `freesBytes`: see `removeOldestRequests`. The leader sets `timeOfDay`.
-    /// The command needs `version`, and raises the table to it.
-    case upkeep(freesBytes: Int = 0, timeOfDay: Microseconds = 0, version: StoredVersion = .v2)
+    /// A server that is short of memory sets `freesBytes` for `removeOldestRequests`, and `answerBytes` for
+    /// `removeOldestAnswers`. The leader sets `timeOfDay`. The command needs `version`, and raises the table to it.
+    case upkeep(freesBytes: Int = 0, answerBytes: Int = 0, timeOfDay: Microseconds = 0, version: StoredVersion = .v2)
     case jobs(JobBatch)
     case intervene(JobIntervention, inJob: ActorKey)
     case repair(Repair)
@@ -219,10 +219,11 @@ extension DurableCommand {
             if case .retry = self { begin(.retry) } else { begin(.discard) }
             writer.put(actor)
             writer.put(short: item)
-        case .upkeep(let freesBytes, let timeOfDay, let version):
+        case .upkeep(let freesBytes, let answerBytes, let timeOfDay, let version):
             begin(.upkeep, version: version)
             writer.put(timeOfDay.count)
             writer.put(count: freesBytes)
+            if version.keepsAllAnswers { writer.put(count: answerBytes) }
         case .jobs(let batch):
             begin(batch.mayGrow ? .jobsWithGrowth : .jobs, version: batch.version)
             writer.put(batch)
@@ -413,6 +414,7 @@ extension FieldReader {
         try require(timeOfDay <= DurableLimit.number)
         return try .upkeep(
             freesBytes: count(atMost: DurableCommand.freesLimitBytes),
+            answerBytes: version.keepsAllAnswers ? count(atMost: .max) : 0,
             timeOfDay: Microseconds(count: timeOfDay),
             version: version
         )

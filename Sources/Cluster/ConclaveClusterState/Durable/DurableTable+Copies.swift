@@ -45,13 +45,11 @@ extension DurableTable {
         sharing.states.release(actor, bytes: MemoryCost.array(old?.bytes.count ?? 0) + slotBytes, shardBytes: 0)
     }
 
-    /// Call this before the requests of an actor change. Returns the bytes of their answers.
-    mutating func releaseRequests(of actor: ActorKey) -> Int {
-        let answerBytes = requests(of: actor)?.answerBytes ?? 0
-        if sharing.requests.release(actor, bytes: requestBytes(of: actor), shardBytes: requestBytes(in: actor.shard)) {
-            sharing.requests.elementBytes[actor] = answerBytes
-        }
-        return answerBytes
+    /// Call this before the requests of an actor change.
+    mutating func releaseRequests(of actor: ActorKey) {
+        guard sharing.requests.release(actor, bytes: requestBytes(of: actor), shardBytes: requestBytes(in: actor.shard))
+        else { return }
+        sharing.requests.elementBytes[actor] = requests(of: actor)?.answerBytes
     }
 
     mutating func releaseInbox(of actor: ActorKey) {

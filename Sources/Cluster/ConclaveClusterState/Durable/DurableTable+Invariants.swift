@@ -11,7 +11,9 @@ extension DurableTable {
         let followed = feeds.kinds.lazy.compactMap { brokenInvariant(of: $0.value, kind: $0.key) }
         if let broken = parts.min() ?? followed.min() { return broken }
         if let broken = jobs.brokenInvariant ?? repairs.brokenInvariant { return broken }
-        return countMismatch(of: "the table's mailCount", mailCount, shards.values.reduce(0) { $0 + $1.mailCount })
+        let logs = shards.values.lazy.flatMap(\.requests.values)
+        return countMismatch(of: "the table's answerBytes", answerBytes, logs.reduce(0) { $0 + $1.answerBytes })
+            ?? countMismatch(of: "the table's mailCount", mailCount, shards.values.reduce(0) { $0 + $1.mailCount })
             ?? countMismatch(of: "the table's sizeBytes", sizeBytes, recountedBytes)
             ?? stuck.brokenInvariant(in: self)
     }

@@ -135,7 +135,8 @@ extension DurableTable {
             case .startTimer(let name, _, _, let message):
                 bytes += overhead + name.count + message.count
                 bytes -= inbox?.timer(named: name).map { size($0) } ?? 0
-            case .remember(_, let answer, _, _): bytes += overhead + answer.count
+            // An answer that an `upkeep` can remove must not keep a turn from freeing memory.
+            case .remember(_, let answer, _, _): bytes += overhead + (map.version.keepsAllAnswers ? 0 : answer.count)
             case .startJob(let job): bytes += job.sizeBytes
             case .delete, .cancelTimer, .moveTimer, .postpone, .setAside, .flag, .attempt, .mayWait: break
             case .cancelJob, .cancelOwnJobs, .trace, .recordError: break

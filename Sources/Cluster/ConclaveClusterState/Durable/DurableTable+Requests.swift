@@ -16,6 +16,10 @@ struct RequestExpiries: Sendable {
     fileprivate var actors = DueQueue()
     /// Has each actor at the time of its oldest request id.
     fileprivate var oldest = DueQueue()
+    /// Has each actor at the time of its oldest answer that takes memory.
+    fileprivate var oldestAnswers = DueQueue()
+    /// The memory of all answers.
+    fileprivate(set) var answerBytes = 0
     /// Has each shard with a `forgottenThrough`, at that time or an earlier one.
     fileprivate var shards = SortedSet<Timed<ShardID>>()
 }
@@ -25,6 +29,7 @@ struct RequestExpiries: Sendable {
 extension DurableTable {
     /// Other commands remove what has expired, too. So a busy cluster needs no `upkeep`, and an idle one few.
     private static let upkeepDelay: Microseconds = 10_000_000
+    private static let answersPerUpkeep = 8192
     static let fingerprintBytes = 2 * MemoryLayout<UInt64>.stride
 
     /// When an `upkeep` has something to do, apart from jobs. 0 means at once.
@@ -37,6 +42,9 @@ extension DurableTable {
 
     /// Whether an `upkeep` can drop records of deletions.
     package var canDropDeletions: Bool { feeds.canFreeMemory(settings.feedLimits) }
+
+    /// The memory of the answers that an `upkeep` can remove.
+    package var answerBytes: Int { expiries.answerBytes }
 
     /// From when an `upkeep` can free memory.
     package var freesMemoryAt: Microseconds? { canDropDeletions ? 0 : freesRequestsAt }
@@ -54,23 +62,40 @@ extension DurableTable {
     }
 
     mutating func remember(_ entry: RequestLog.Entry, answer: [UInt8], of actor: ActorKey) {
-        func add(to log: inout RequestLog) -> (bytes: Int, isFirst: Bool, mayExpireEarlier: Bool) {
+        func add(to log: inout RequestLog) -> (
+            bytes: Int, answerBytes: Int, answerCount: Int, isFirst: Bool, mayExpireEarlier: Bool
+        ) {
             let before = log.memoryBytes(of: actor.key)
+            let answerBytes = log.answerBytes
             let wentBack = entry.time < log.lastTime
             log.remember(entry, answer: answer)
             let hasSurplus = log.count == RequestLog.keptCount + 1
-            return (log.memoryBytes(of: actor.key) - before, before == 0, wentBack || hasSurplus)
+            let bytes = log.memoryBytes(of: actor.key) - before
+            return (bytes, log.answerBytes - answerBytes, log.answerCount, before == 0, wentBack || hasSurplus)
         }
-        let answerBytes = sharing.isShared ? releaseRequests(of: actor) : nil
-        let (bytes, isFirst, mayExpireEarlier) = add(
-            to: &shards[actor.shard, default: Content()].requests[actor.key, default: RequestLog()]
-        )
-        if let answerBytes, let keptBytes = requests(of: actor)?.answerBytes {
-            sharing.requests.releaseElements(of: actor, bytes: answerBytes + answer.count - keptBytes)
+        if sharing.isShared { releaseRequests(of: actor) }
+        let added = add(to: &shards[actor.shard, default: Content()].requests[actor.key, default: RequestLog()])
+        sizeBytes += added.bytes
+        if added.isFirst { expiries.oldest.add(actor, at: entry.time) }
+        if added.isFirst || added.mayExpireEarlier { recordExpiry(of: actor) }
+        expiries.answerBytes += added.answerBytes
+        if added.answerBytes > 0, added.answerCount == 1 { expiries.oldestAnswers.add(actor, at: entry.time) }
+        if !map.version.keepsAllAnswers, requests(of: actor)?.hasOlderAnswers == true {
+            changeRequests(of: actor) { $0.keepLastAnswers() }
         }
-        sizeBytes += bytes
-        if isFirst { expiries.oldest.add(actor, at: entry.time) }
-        if isFirst || mayExpireEarlier { recordExpiry(of: actor) }
+    }
+
+    /// Removes the cluster's oldest answers, and keeps their ids.
+    ///
+    /// - Parameter bytes: how much to remove. An answer counts as its length, and 96.
+    mutating func removeOldestAnswers(bytes: Int) {
+        var rest = bytes
+        for _ in 0..<Self.answersPerUpkeep {
+            guard rest > 0, let actor = expiries.oldestAnswers.first,
+                let removed = changeRequests(of: actor, { $0.removeFirstAnswer() })
+            else { return }
+            rest -= removed + 96
+        }
     }
 
     mutating func recordForgotten(through time: Microseconds, in shard: ShardID) {
@@ -187,13 +212,20 @@ extension DurableTable {
     }
 
     /// Takes the log out of its dictionary, so that the change does not copy it. Returns nil without a log.
+    @discardableResult
     private mutating func changeRequests<Result>(of actor: ActorKey, _ change: (inout RequestLog) -> Result) -> Result?
     {
-        let answerBytes = sharing.isShared ? releaseRequests(of: actor) : nil
+        if sharing.isShared { releaseRequests(of: actor) }
         guard var log = shards[actor.shard]?.requests.removeValue(forKey: actor.key) else { return nil }
         sizeBytes -= log.memoryBytes(of: actor.key)
+        let answerBytes = log.answerBytes
         let result = change(&log)
-        if let answerBytes { sharing.requests.releaseElements(of: actor, bytes: answerBytes - log.answerBytes) }
+        if case let freed = answerBytes - log.answerBytes, freed > 0 {
+            if sharing.isShared { sharing.requests.releaseElements(of: actor, bytes: freed) }
+            expiries.answerBytes -= freed
+            expiries.oldestAnswers.remove(actor)
+            if let time = log.firstAnswerTime { expiries.oldestAnswers.add(actor, at: time) }
+        }
         sizeBytes += log.memoryBytes(of: actor.key)
         expiries.oldest.remove(actor)
         guard let first = log.firstTime else {

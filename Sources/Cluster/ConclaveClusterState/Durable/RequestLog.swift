@@ -1,4 +1,5 @@
 import ConclaveCoding
+import ConclaveCollections
 
 /// Tells a retry from another message with the same request id. A part is 0 if it is unknown or not compared.
 @usableFromInline
@@ -20,10 +21,10 @@ package struct MessageDigest: Equatable, Sendable {
     }
 }
 
-/// The request ids that one actor has handled. A pure value.
+/// The request ids that one actor has handled, with their answers. A pure value.
 ///
-/// The latest `keptCount` ids stay with their answers. An older id stays without them until it expires, so that a retry
-/// is also safe on a busy actor. Such an actor has millions of ids, so they are packed into one array.
+/// The latest `keptCount` ids outlast the retention. An older id stays until it expires, so that a retry is also safe
+/// on a busy actor. Such an actor has millions of ids, so they are packed into one array.
 @usableFromInline
 package struct RequestLog: Sendable {
     struct Entry: Sendable {
@@ -36,8 +37,11 @@ package struct RequestLog: Sendable {
     package typealias Done = (digest: MessageDigest, answer: [UInt8])
 
     static let keptCount = 64
-    package static let answerLimitBytes = 4096
-    /// The `CallOutcome` whose only answer is `Done`. Most ids have it, and they share this array.
+    /// All answers to one message, and the bytes between them.
+    static let answerLimitBytes = DurableLimit.messageBytes + (4 << 10)
+    /// The limit in a table without `keepsAllAnswers`.
+    package static let shortAnswerLimitBytes = 4096
+    /// The `CallOutcome` whose only answer is `Done`. Most ids have it, and it takes only a flag in their entries.
     static let usualAnswer: [UInt8] = {
         var writer = FieldWriter()
         writer.put(raw: [1, 1, 1])
@@ -56,19 +60,29 @@ package struct RequestLog: Sendable {
     /// Each entry, oldest first. Those before `start` were removed.
     private var records = FieldWriter()
     private var start = 0
-    /// The answers of the latest ids, with their places in `records`.
+    /// The answers that are not usual, with the places of their ids in `records`. Those before `firstAnswer` are gone.
     private var answers: [(place: Int, answer: [UInt8])] = []
+    private var firstAnswer = 0
+    /// The ids from this place on, and their number. Earlier ones have lost even a usual answer: see `keepLastAnswers`.
+    private var answered = (place: 0, count: 0)
+    /// The memory of `answers`. A changed log may still share it.
+    private(set) var answerBytes = 0
     /// A hash table of places in `records`, with linear probing and -1 for a free slot. It keeps removed ids.
     private var slots: [Int] = []
 
     /// The time of the oldest id.
     var firstTime: Microseconds? { count > 0 ? entry(at: start).entry.time : nil }
 
-    /// With the headers of three arrays, and its places in the table and in two queues.
+    /// The time of the oldest answer that takes memory.
+    var firstAnswerTime: Microseconds? { answerCount > 0 ? entry(at: answers[firstAnswer].place).entry.time : nil }
+
+    var answerCount: Int { answers.count - firstAnswer }
+
+    /// With the headers of its arrays, and its places in the table and in the queues.
     func memoryBytes(of key: ClusterName) -> Int {
         guard count > 0 else { return 0 }
-        let places = MemoryCost.slot(Self.self, for: key) + 2 * DueQueue.memoryBytes(of: key)
-        return places + 3 * MemoryCost.array(1) + entryBytes
+        let parts = (answerCount > 0 ? 3 : 2) * (DueQueue.memoryBytes(of: key) + MemoryCost.array(1))
+        return MemoryCost.slot(Self.self, for: key) + parts + entryBytes + answerBytes
     }
 
     /// What a change copies if another value shares this log.
@@ -77,41 +91,42 @@ package struct RequestLog: Sendable {
         return 3 * MemoryCost.array(1) + records.bytes.count + 2 * tags.count + 8 * slots.count + elementBytes
     }
 
-    /// What a changed log may still share.
-    var answerBytes: Int { answers.reduce(0) { $0 + $1.answer.count } }
-
     /// An id has about 20 further bytes in `records` and `tags`, and three of `slots`.
     private static func memoryBytes(id: ClusterName) -> Int { (id.count + 20) * 3 / 2 + 24 }
 
-    private static func memoryBytes(answer: [UInt8]) -> Int {
-        MemoryCost.element((Int, [UInt8]).self) + MemoryCost.array(answer.count)
+    static func memoryBytes(answer: [UInt8]) -> Int {
+        2 * MemoryCost.element((Int, [UInt8]).self) + MemoryCost.array(answer.count)
     }
 
     var brokenInvariant: String? {
-        var bytes = answers.reduce(0) { $0 + Self.memoryBytes(answer: $1.answer) }
+        var bytes = 0
         var ids = 0
-        var place = start
-        while place < records.bytes.count {
-            let (entry, end) = entry(at: place)
+        forEach { entry, _ in
             bytes += Self.memoryBytes(id: entry.id)
             ids += 1
-            place = end
         }
+        let recounted = answers[firstAnswer...].reduce(0) { $0 + Self.memoryBytes(answer: $1.answer) }
         return countMismatch(of: "a request log's count", count, ids)
             ?? countMismatch(of: "a request log's entryBytes", entryBytes, bytes)
+            ?? countMismatch(of: "a request log's answerBytes", answerBytes, recounted)
     }
 
     func find(_ id: ClusterName) -> Done? {
-        place(of: id).map { place in (entry(at: place).entry.digest, answers.first { $0.place == place }?.answer ?? [])
-        }
+        guard let place = place(of: id), case let found = entry(at: place) else { return nil }
+        if found.isUsual { return (found.entry.digest, Self.usualAnswer) }
+        let index = (firstAnswer..<answers.count).partitioningIndex { answers[$0].place >= place }
+        return (found.entry.digest, index < answers.count && answers[index].place == place ? answers[index].answer : [])
     }
 
     /// Passes each id with its answer to `body`, oldest first.
     func forEach(_ body: (Entry, [UInt8]) throws -> Void) rethrows {
         var place = start
-        for index in answers.count - count..<answers.count {
-            let (entry, end) = entry(at: place)
-            try body(entry, index < 0 ? [] : answers[index].answer)
+        var next = firstAnswer
+        while place < records.bytes.count {
+            let (entry, isUsual, end) = entry(at: place)
+            let isKept = next < answers.count && answers[next].place == place
+            try body(entry, isKept ? answers[next].answer : isUsual ? Self.usualAnswer : [])
+            if isKept { next += 1 }
             place = end
         }
     }
@@ -119,16 +134,21 @@ package struct RequestLog: Sendable {
     /// Does nothing if the id is known.
     mutating func remember(_ entry: Entry, answer: [UInt8]) {
         guard place(of: entry.id) == nil else { return }
-        if answers.count == Self.keptCount { entryBytes -= Self.memoryBytes(answer: answers.removeFirst().answer) }
         let place = records.bytes.count
-        answers.append((place, answer))
+        let isUsual = answer == Self.usualAnswer
+        if !isUsual, !answer.isEmpty {
+            answers.append((place, answer))
+            answerBytes += Self.memoryBytes(answer: answer)
+        }
         tags.append(entry.id.tag)
         records.put(entry.id)
         records.put(short: entry.time)
         records.put(entry.digest)
+        records.put(byte: isUsual ? 1 : 0)
         count += 1
+        answered.count += 1
         lastTime = entry.time
-        entryBytes += Self.memoryBytes(id: entry.id) + Self.memoryBytes(answer: answer)
+        entryBytes += Self.memoryBytes(id: entry.id)
         guard count > Self.scannedCount || !slots.isEmpty else { return }
         if 4 * tags.count <= 3 * slots.count { index(entry.id, at: place) } else { compact() }
     }
@@ -149,28 +169,55 @@ package struct RequestLog: Sendable {
     /// - Precondition: the log is not empty.
     @discardableResult
     mutating func removeFirst() -> (entry: Entry, answerBytes: Int) {
-        let (first, end) = entry(at: start)
-        let answer = answers.count == count ? answers.removeFirst().answer : nil
+        let (first, _, end) = entry(at: start)
+        let bytes = answered.place == start ? removeAnswerOfFirstAnswered() : 0
         start = end
         count -= 1
-        entryBytes -= Self.memoryBytes(id: first.id) + (answer.map { Self.memoryBytes(answer: $0) } ?? 0)
+        entryBytes -= Self.memoryBytes(id: first.id)
         if start > records.bytes.count / 2 { compact() }
-        return (first, answer?.count ?? 0)
+        return (first, bytes)
     }
 
-    private func entry(at place: Int) -> (entry: Entry, end: Int) {
+    /// Whether `keepLastAnswers` has something to do.
+    var hasOlderAnswers: Bool { answered.count > Self.keptCount }
+
+    /// For a table without `keepsAllAnswers`: only the last `keptCount` ids keep their answers.
+    mutating func keepLastAnswers() { while hasOlderAnswers { removeAnswerOfFirstAnswered() } }
+
+    /// Returns the size of the answer.
+    @discardableResult
+    private mutating func removeAnswerOfFirstAnswered() -> Int {
+        let (_, isUsual, end) = entry(at: answered.place)
+        let isKept = answerCount > 0 && answers[firstAnswer].place == answered.place
+        answered = (end, answered.count - 1)
+        return isKept ? removeFirstAnswer() : isUsual ? Self.usualAnswer.count : 0
+    }
+
+    /// Keeps the id. Returns the size of the answer.
+    ///
+    /// - Precondition: `answerCount` is not 0.
+    @discardableResult
+    mutating func removeFirstAnswer() -> Int {
+        let answer = exchange(&answers[firstAnswer].answer, with: [])
+        answerBytes -= Self.memoryBytes(answer: answer)
+        firstAnswer += 1
+        if firstAnswer > answers.count / 2 { answers = Array(answers[exchange(&firstAnswer, with: 0)...]) }
+        return answer.count
+    }
+
+    private func entry(at place: Int) -> (entry: Entry, isUsual: Bool, end: Int) {
         var from = FieldReader(records.bytes[place...])
-        guard let entry = try? Entry(id: from.name(), time: from.short(), digest: from.digest()) else {
-            preconditionFailure("no request id begins at \(place)")
-        }
-        return (entry, from.position)
+        guard let entry = try? Entry(id: from.name(), time: from.short(), digest: from.digest()),
+            let isUsual = try? from.flag()
+        else { preconditionFailure("no request id begins at \(place)") }
+        return (entry, isUsual && place >= answered.place, from.position)
     }
 
     private func place(of id: ClusterName) -> Int? {
         guard !slots.isEmpty else {
             var place = tags.hasTag(id.tag) ? start : records.bytes.count
             while place < records.bytes.count {
-                let (entry, end) = entry(at: place)
+                let (entry, _, end) = entry(at: place)
                 if entry.id == id { return place }
                 place = end
             }
@@ -197,6 +244,7 @@ package struct RequestLog: Sendable {
             records = FieldWriter()
             records.put(raw: kept)
             tags = Array(tags.suffix(count))
+            answered.place -= start
             answers = answers.map { [start] in ($0.place - start, $0.answer) }
         }
         start = 0
@@ -205,7 +253,7 @@ package struct RequestLog: Sendable {
         slots = Array(repeating: -1, count: 1 << (Int.bitWidth - (2 * count - 1).leadingZeroBitCount))
         var place = 0
         while place < records.bytes.count {
-            let (entry, end) = entry(at: place)
+            let (entry, _, end) = entry(at: place)
             index(entry.id, at: place)
             place = end
         }

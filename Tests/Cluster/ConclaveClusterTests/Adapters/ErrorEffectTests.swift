@@ -44,7 +44,7 @@ import Testing
             OutcomeUnknown(), AnswerLost(), ChangeRefused(.anotherLeads), SessionRefusal.unknownSession,
         ]
         let reasons: [ClusterError.Reason] = [
-            .outcomeUnknown, .alreadyDone, .requestIDReused, .timeout, .noMajority, .stopped,
+            .outcomeUnknown, .answerLost, .requestIDReused, .timeout, .noMajority, .stopped,
         ]
         for reason in reasons { errors.append(ClusterError(reason, reason.description)) }
         for error in errors { #expect(error.mayHaveTakenEffect == true, "\(error)") }

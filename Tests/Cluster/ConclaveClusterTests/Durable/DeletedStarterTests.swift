@@ -105,7 +105,7 @@ private struct FirstWins: DurableBehavior {
         #expect(try servers.state(of: FirstWins.self, key: "a")?.lateCount == 0)
         try servers.restart(NodeID(3))
         try simulation.advance(by: .seconds(5))
-        #expect(servers.cluster(on: NodeID(3))?.replica.view.content.shards.version == .v5)
+        #expect(servers.cluster(on: NodeID(3))?.replica.view.content.shards.version == .latest)
     }
 
     @Test("a job that ends before a large deletion reaches it has no outcome", .proves("job-9"))

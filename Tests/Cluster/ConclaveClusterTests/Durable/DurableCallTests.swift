@@ -156,10 +156,9 @@ private struct Lobby: DurableBehavior {
             #expect(error?.reason == .requestIDReused)
             #expect(error?.description.contains("other arguments. That message has taken effect") == true)
         }
-        // An id that has lost its answer keeps its digest.
         for id in 0..<64 { _ = try ask(Self.first, id: "\(id)", 0) }
         #expect(clusterFailure { try ask(Self.first, 6) } == .requestIDReused)
-        #expect(clusterFailure { try ask(Self.first, 5) } == .alreadyDone)
+        #expect(try ask(Self.first, 5) == 5)
     }
 
     @Test("each reply of a message with a reference fails with invalid")

@@ -161,7 +161,7 @@ import Testing
         table.setShared(true)
         let announced = try table.copiedBytes(by: batch)
         try commit([("busy", step(-2)), ("busy", step(-3))], to: &table)
-        let droppedAnswerBytes = sends ? 0 : 2
+        let droppedAnswerBytes = sends ? 0 : 2 * RequestLog.memoryBytes(answer: [1])
         #expect(announced > 20_000 && table.replacedBytes == announced + droppedAnswerBytes)
         #expect(try table.copiedBytes(by: batch) == 0)
     }
@@ -263,15 +263,16 @@ import Testing
     }
 
     @Test("the answer that request ids share is that of a turn which replies Done")
-    func usualAnswer() { #expect(RequestLog.usualAnswer == CallOutcome.done(Answer.onlyDone).stored) }
+    func usualAnswer() { #expect(RequestLog.usualAnswer == CallOutcome.done(Answer.onlyDone).stored(in: .latest)) }
 
-    @Test("a request log finds its ids and last answers while it grows and shrinks")
+    @Test("a request log finds its ids and answers while it grows and shrinks")
     func requestLog() throws {
         var random = TestRandom.seeded()
         var log = RequestLog()
         var model = ArraySlice<Int>()
         func name(_ id: Int) throws -> ClusterName { try ClusterName(String(repeating: "x", count: id % 30) + "\(id)") }
-        func answer(_ id: Int) -> [UInt8] { [UInt8(id % 256)] }
+        func answer(_ id: Int) -> [UInt8] { id % 3 == 0 ? RequestLog.usualAnswer : [UInt8(id % 256)] }
+        var lost: Set<Int> = []
         for id in 0..<2000 {
             try log.remember(RequestLog.Entry(id: name(id), time: Microseconds(count: UInt64(id))), answer: answer(id))
             model.append(id)
@@ -280,14 +281,18 @@ import Testing
                 log.removeSurplus(before: Microseconds(count: UInt64(time)))
                 while model.count > 64, model[model.startIndex] < time { model.removeFirst() }
             }
+            if random.below(4) == 0, let oldest = model.first(where: { $0 % 3 != 0 && !lost.contains($0) }) {
+                log.removeFirstAnswer()
+                lost.insert(oldest)
+            }
             let probe = max(0, id + 1 - random.below(300))
-            let expected: [UInt8]? = model.indices.contains(probe) ? (probe > id - 64 ? answer(probe) : []) : nil
+            let expected: [UInt8]? = model.indices.contains(probe) ? (lost.contains(probe) ? [] : answer(probe)) : nil
             let found = try log.find(name(probe))?.answer
             try #require(found == expected)
         }
         var times: [Int] = []
         log.forEach { entry, _ in times.append(Int(entry.time.count)) }
-        #expect(times == Array(model))
+        #expect(times == Array(model) && log.brokenInvariant == nil)
     }
 
     @Test("short and long names keep their bytes, and sort like them")

@@ -98,7 +98,7 @@ private struct Smuggler: DurableBehavior {
             for number in 0..<140 { journals.send(.to(key, .init(steps: [.append(3)]), requestID: "\(number / 2)")) }
         }
         #expect(try world.ask(key).count == 72)
-        #expect(clusterFailure { try world.ask(key, .append(1), id: "first") } == .alreadyDone)
+        #expect(try world.ask(key, .append(1), id: "first") == [1])
         try world.ask(key, .delete, id: "last")
         try world.ask(key, .append(4))
         try world.ask(key, .delete, id: "last")

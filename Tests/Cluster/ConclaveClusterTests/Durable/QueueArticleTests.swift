@@ -30,9 +30,7 @@ private struct PackingQueue: DurableBehavior {
 }
 
 private nonisolated func enqueue(_ order: String, in queues: DurableRef<PackingQueue>) async throws {
-    do {
-        _ = try await queues.ask("berlin", requestID: order) { .add(order, $0) }
-    } catch let error as ClusterError where error.reason == .alreadyDone {}
+    _ = try await queues.ask("berlin", requestID: order) { .add(order, $0) }
 }
 
 private nonisolated func drain(on cluster: ActorCluster, pack: (PackingQueue.Entry) async throws -> Void) async throws {

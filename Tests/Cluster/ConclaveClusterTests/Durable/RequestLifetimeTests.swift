@@ -118,7 +118,7 @@ import Testing
                 log.now += Microseconds(count: UInt64(random.below(60_000_000)))
                 let key = "\(random.below(6))"
                 if random.below(15) == 0 { shift = Microseconds(count: UInt64(random.below(3)) * 1_000_000_000) }
-                switch random.below(8) {
+                switch random.below(9) {
                 case 0: try log.commit(key, [.delete])
                 case 1: try log.commit(key, [Self.save] + (0..<40).map { try remember("\(round)/\($0)") })
                 case 2: try log.commit(key, [.trace([1]), .startTimer(timer, delay: 9, interval: 0, [1])])
@@ -126,6 +126,7 @@ import Testing
                     let move = CommitStep.moveTimer(timer, due: log.now + 1_500_000_000)
                     try log.commit(key, [.startTimer(timer, delay: 9, interval: 0, [1]), move])
                 case 4, 5: try log.upkeep(freesBytes: random.below(1000), timeOfDay: log.now + shift)
+                case 6 where round > 100: try log.apply(.upkeep(answerBytes: random.below(3000), version: .latest))
                 default: try log.commit(key, [remember("\(round)")])
                 }
                 try restored.apply(#require(log.commands.last))

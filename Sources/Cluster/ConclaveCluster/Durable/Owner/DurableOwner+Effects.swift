@@ -77,6 +77,9 @@ extension LocalReplica {
         return OwnerTime(logTime: logTime, timeOfDay: timeOfDay, now: local.now)
     }
 
+    /// Whether `Upkeep` may have to remove answers.
+    var hasManyAnswers: Bool { raft.memoryLimit.map { view.answerBytes > $0.stateBytes / Upkeep.answerShare } ?? false }
+
     var ownerView: OwnerView {
         let content = view.content
         return OwnerView(

@@ -114,7 +114,10 @@ struct DurableOwner: Behavior {
             if let result = runners.finished(runner, runnerState) { core.ran(result, at: time.now) }
         case .runnerEnded(let runnerState, let reason):
             if let result = runners.ended(runnerState, reason) { core.ran(result, at: time.now) }
-        case .proposed(let lane, let result): core.proposed(lane: lane, result, at: time.now)
+        case .proposed(let lane, let result):
+            core.proposed(lane: lane, result, at: time.now)
+            // Large answers can fill the memory between two ticks.
+            if replica.hasManyAnswers { follow(context.myself) }
         case .checked(let number, let results): core.checked(number, results, at: time.now)
         case .remote(.lost(let server, _)): core.connectionLost(to: server)
         // A router gives up its calls with their connection.

@@ -13,7 +13,8 @@ extension OwnerCore {
     /// The driver may delay this while `commits.canStart`, so that more turns share a command.
     mutating func startCommits(at now: Nanoseconds) {
         commits.startCheck(&gates, at: now, &effects)
-        commits.startBatches(&gates, memberEpoch: owned.membership?.epoch ?? 0, &effects)
+        let version: StoredVersion = owned.content.shards.version == .latest ? .latest : .automatic
+        commits.startBatches(&gates, memberEpoch: owned.membership?.epoch ?? 0, version: version, &effects)
     }
 
     mutating func proposed(lane: Int, _ result: Result<ClusterAnswer, RaftError>, at now: Nanoseconds) {
@@ -151,6 +152,11 @@ extension ClusterError {
         .limit,
         "the cluster's memory limit is reached or its disks are full. Nothing has changed. "
             + "Delete actors, or give the servers more room"
+    )
+    static let sendLacksSpace = ClusterError(
+        .limit,
+        "an earlier send to this actor waits, because the cluster's memory limit is reached or its disks are full. "
+            + "Nothing has changed. Delete other actors, give the servers more room, or use `conclave inspect drop`"
     )
     static let receiverFull = ClusterError(
         .limit,

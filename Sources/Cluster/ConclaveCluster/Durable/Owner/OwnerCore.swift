@@ -148,7 +148,7 @@ struct OwnerCore {
     private mutating func removeLateCalls(at now: Nanoseconds) {
         for slot in gates.busy {
             var obstacle: ClusterError? = gates[slot].waitsForCapacity ? .receiverFull : nil
-            if waits.waitsForSpace(gates.id(of: slot)) { obstacle = .clusterFull }
+            if waits.waitsForSpace(gates.id(of: slot)) { obstacle = .sendLacksSpace }
             let limit = obstacle != nil ? now + 2 * settings.times.tick : now
             for call in removeCalls(at: slot, where: { $0.dueAt <= limit }) {
                 finish(call, obstacle.map { .failed($0) } ?? .timedOut)

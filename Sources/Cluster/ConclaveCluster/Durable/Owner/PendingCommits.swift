@@ -77,7 +77,12 @@ struct PendingCommits {
         effects.append(.check(check))
     }
 
-    mutating func startBatches(_ gates: inout Gates, memberEpoch: UInt64, _ effects: inout [OwnerEffect]) {
+    mutating func startBatches(
+        _ gates: inout Gates,
+        memberEpoch: UInt64,
+        version: StoredVersion,
+        _ effects: inout [OwnerEffect]
+    ) {
         while !toCommit.isEmpty, let lane = freeLane {
             var commits = FieldWriter()
             var slots = [Gates.Slot]()
@@ -93,7 +98,7 @@ struct PendingCommits {
             lastNumber += 1
             let bytes = commits.bytes[...]
             var batch = CommitBatch(memberEpoch: memberEpoch, lane: lane, sequence: lastNumber, commits: bytes)
-            batch.version = .automatic
+            batch.version = version
             lanes[lane] = Batch(batch: batch, gates: slots)
             propose(lane, &effects)
         }

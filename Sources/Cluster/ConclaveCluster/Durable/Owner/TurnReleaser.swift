@@ -44,7 +44,7 @@ struct TurnReleaser {
         switch turn.outcome {
         case .done?: failure = nil
         case .thrown(let error)?: failure = error.description
-        case .failed(let error)? where error.reason != .timeout && error.reason != .alreadyDone:
+        case .failed(let error)? where error.reason != .timeout && error.reason != .answerLost:
             failure = error.description
         // No turn has run.
         case .failed?, .moved?, nil: return

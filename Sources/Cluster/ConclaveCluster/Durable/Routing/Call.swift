@@ -95,20 +95,31 @@ extension Done {
 extension CallOutcome {
     private static let storedOnlyDone = done(Answer.onlyDone).encoded
 
-    /// The form in which a request id keeps it. Empty if it is too large.
-    var stored: [UInt8] { if case .done(Answer.onlyDone) = self { Self.storedOnlyDone } else { encoded } }
+    /// The form in which a request id keeps it. Empty if it is too large for the table's version.
+    func stored(in version: @autoclosure () -> StoredVersion) -> [UInt8] {
+        if case .done(Answer.onlyDone) = self { return Self.storedOnlyDone }
+        let bytes = encoded
+        return bytes.count <= RequestLog.shortAnswerLimitBytes || version().keepsAllAnswers ? bytes : []
+    }
 
     private var encoded: [UInt8] {
         var writer = FieldWriter()
         writer.put(self)
-        return writer.bytes.count <= RequestLog.answerLimitBytes ? writer.bytes : []
+        return writer.bytes
     }
 
     init(stored: [UInt8]) {
         var from = FieldReader(stored[...])
-        let text = "the request with this id was done before, but its answer is not kept. Do not repeat it"
-        self = (try? from.outcome()) ?? .failed(ClusterError(.alreadyDone, text))
+        self = (try? from.outcome()) ?? .failed(.answerLost)
     }
+}
+
+extension ClusterError {
+    fileprivate static let answerLost = ClusterError(
+        .answerLost,
+        "the request with this id was handled before, but its answer is not kept. That answer may have been a refusal. "
+            + "Do not repeat the request, and read the state to learn its result"
+    )
 }
 
 extension FieldWriter {
@@ -162,7 +173,10 @@ extension FieldReader {
             }
             return .done(answers)
         case 2: return .thrown(try RemoteError(typeName: text(), text: text()))
-        case 3: return .failed(try ClusterError(ClusterError.Reason(description: text()), text()))
+        case 3:
+            let error = try ClusterError(ClusterError.Reason(description: text()), text())
+            // An owner of the last release has another name for it.
+            return .failed(error.reason.description == "alreadyDone" ? .answerLost : error)
         case 4: return .moved
         case 5: return .thrown(try declaredError())
         default: throw UnreadableClusterData()

@@ -130,7 +130,7 @@ private struct TypedReply<Value: Decodable>: CallerReply {
             }
             reply(decoded.value)
         } catch {
-            fail(ClusterError(.alreadyDone, "the request was done, but this build cannot read its answer: \(error)"))
+            fail(ClusterError(.answerLost, "the request was handled, but this build cannot read its answer: \(error)"))
         }
     }
 
