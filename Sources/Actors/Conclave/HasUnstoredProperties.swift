@@ -9,10 +9,10 @@
 /// }
 /// ```
 ///
-/// Conclave refuses to store a value, or to send it to another server, if that would lose the value of any other
+/// Conclave refuses to store a value, or to send it to another server, if its coding has no place for any other
 /// property. Each `DurableBehavior` and `CodableStateMachine` already conforms, with an empty list.
 public protocol HasUnstoredProperties: SendableMetatype {
-    /// The properties that may be lost, such as a cache. A decoded value has what `init(from:)` gives them.
+    /// The properties that may be lost, such as caches and constants. Their values then come from `init(from:)`.
     ///
     /// A state or a message may also list the properties of the types that it contains, as in `Photo.thumbnail`.
     static var unstoredProperties: Set<String> { get }

@@ -5,11 +5,11 @@ import ConclaveBytes
 package import ConclaveCoding
 
 extension WireFormat {
-    /// Like `encode`. Also throws `LostProperties` if a decoded copy would lack the value of a stored property.
+    /// Like `encode`. Also throws `LostProperties` if a stored property has no place in the value's coding.
     ///
-    /// - Parameter userInfo: what the type needs to decode that copy.
-    package static func encodeWhole(
-        _ value: some Encodable,
+    /// - Parameter userInfo: what the type needs to decode a copy.
+    package static func encodeWhole<Value: Encodable>(
+        _ value: Value,
         into output: inout [UInt8],
         limit: Int,
         context: AnyObject?,
@@ -18,25 +18,20 @@ extension WireFormat {
         if try encodeAndLookUpForms(value, into: &output, limit: limit, context: context) { return }
         // The caller only measures the value, or looks for its replies.
         if context is any ReferenceSkipper { return }
-        try requireProperties(of: value, userInfo: userInfo)
+        guard let type = Value.self as? any Codable.Type else { return }
+        try requireProperties(of: value, as: type, userInfo: userInfo)
     }
 
-    /// Throws `LostProperties`.
-    ///
-    /// - Parameter unreadKeys: keys that the value is known to write, but not to read.
-    package static func requireProperties<Value: Encodable>(
-        of value: Value,
-        unreadKeys: Set<String> = [],
-        userInfo: [CodingUserInfoKey: Any] = [:]
-    ) throws {
-        func roundTrip<Same: Codable>(as type: Same.Type) -> (copy: Any, readsAll: Bool)? {
-            // The receiver reports a value that it cannot decode, and may have a type that can.
-            guard let value = value as? Same, let result = try? copy(of: value, context: LocalCopy(userInfo: userInfo))
-            else { return nil }
-            return (result.copy, result.readsAll)
+    private static func requireProperties<Value: Codable>(
+        of value: some Encodable,
+        as type: Value.Type,
+        userInfo: [CodingUserInfoKey: Any]
+    ) throws(LostProperties) {
+        guard let value = value as? Value else { return }
+        // The receiver reports a value that it cannot decode, and may have a type that can.
+        try PropertyCheck.run(on: value, listed: listedAsUnstored) {
+            try? copy(of: value, context: LocalCopy(userInfo: userInfo), asked: $0)
         }
-        guard let type = Value.self as? any Codable.Type else { return }
-        try PropertyCheck.run(on: value, listed: listedAsUnstored, unreadKeys: unreadKeys) { roundTrip(as: type) }
     }
 
     /// Reads a message. Throws if it has a set field that the type neither reads nor writes.

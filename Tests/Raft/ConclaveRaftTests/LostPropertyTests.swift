@@ -1,55 +1,62 @@
+import Conclave
 import ConclaveRaft
 import ConclaveTestSupport
+import Synchronization
 import Testing
 
-private struct Catalog: CodableStateMachine {
-    struct Command: Codable {
-        enum CodingKeys: String, CodingKey { case name = "host" }
-        var name = "", rack: Int?
+private struct Catalog<Shelf: Codable & Sendable>: CodableStateMachine {
+    enum Command: Codable {
+        enum AddCodingKeys: String, CodingKey { case name = "host" }
+        case clear, add(name: String, rack: Int? = nil)
     }
 
-    /// Writes `weight`, and forgets to read it.
-    struct Shelf: Codable {
-        var label = "", weight = 0
-
-        init() {}
-        init(from decoder: any Decoder) throws {
-            label = try decoder.container(keyedBy: CodingKeys.self).decode(String.self, forKey: .label)
-        }
-    }
-
-    static let unstoredProperties: Set<String> = ["lookups"]
+    static var unstoredProperties: Set<String> { ["lookups"] }
     enum CodingKeys: String, CodingKey { case names = "hosts", shelves }
-    let limit = 10
-    var names: [String] = [], shelves = [1: Shelf()], racks: [String: Int] = [:], lookups = 0
+    var names: [String] = [], shelves: [Int: Shelf] = [:], lookups = 0
 
     func apply(_ command: Command) -> Int { 0 }
     func answer(_ query: Int) -> Int { 0 }
 }
 
-@Suite("Properties that a machine's JSON loses", .admitted(.computing)) struct LostPropertyTests {
-    private func failure(ofSnapshot catalog: Catalog) -> String? {
+/// Writes `weight`, and forgets to read it.
+private struct Shelf: Codable {
+    var label = "", weight = 0
+
+    init() {}
+    init(from decoder: any Decoder) throws {
+        label = try decoder.container(keyedBy: CodingKeys.self).decode(String.self, forKey: .label)
+    }
+}
+
+@Suite("Properties that a machine's JSON loses", .admitted(.realTime)) struct LostPropertyTests {
+    private func failure(ofSnapshot catalog: some StateMachine) -> String? {
         do { try catalog.writeSnapshot { _ in } } catch { return "\(error)" }
         return nil
     }
 
-    @Test("a snapshot fails if it lacks the value of a property that is not listed", .proves("types-20"))
+    @Test("a snapshot fails if init(from:) does not read a property that is not listed", .proves("types-20"))
     func snapshot() {
-        #expect(failure(ofSnapshot: Catalog(names: ["a"], lookups: 3)) == nil)
-        #expect(failure(ofSnapshot: Catalog(racks: ["a": 1]))?.contains("value of Catalog.racks.") == true)
+        #expect(failure(ofSnapshot: Catalog(names: ["a"], shelves: [1: "b"], lookups: 3)) == nil)
+        #expect(failure(ofSnapshot: Catalog(shelves: [1: Shelf()]))?.contains("value of Shelf.weight.") == true)
     }
 
-    @Test("a snapshot fails if init(from:) would not read a value", .proves("types-20"))
-    func unreadKey() {
-        var catalog = Catalog()
-        catalog.shelves[1]?.weight = 5
-        #expect(failure(ofSnapshot: catalog)?.contains("value of Shelf.weight.") == true)
-    }
-
-    @Test("a command that would lose a property is not encoded", .proves("types-20"))
+    @Test("a command with a property that has no key is not encoded", .proves("types-20"))
     func command() throws {
-        #expect(try Catalog.canApply(Catalog.encode(command: .init(name: "a"))[...]))
-        let error = #expect(throws: (any Error).self) { try Catalog.encode(command: .init(name: "a", rack: 1)) }
+        #expect(try Catalog<Int>.canApply(Catalog<Int>.encode(command: .clear)[...]))
+        let error = #expect(throws: (any Error).self) { try Catalog<Int>.encode(command: .add(name: "a")) }
         #expect(error.map { "\($0)" }?.contains("Command.rack") == true)
+    }
+
+    @Test("a node logs at its start that its snapshots will fail", .proves("types-20"))
+    func start() async throws {
+        let system = ActorSystem("lost", failureOutput: .none)
+        let lines = Mutex<[String]>([])
+        system.onLog(from: .error) { line in lines.withLock { $0.append(line.text) } }
+        var options = RaftNodeOptions(cluster: "lost", id: NodeID(1), members: [NodeID(1)])
+        options.isNewCluster = true
+        let machine = Catalog(shelves: [1: Shelf()])
+        _ = try RaftNode(options, machine: machine, storage: .memory(), transport: .inMemory(RaftNetwork()), in: system)
+        await system.shutdown()
+        #expect(lines.withLock { $0.count { $0.contains("Shelf.weight") } } == 1)
     }
 }

@@ -92,6 +92,8 @@ final class ObservingNodeTests {
     @Test("a client decodes a command once to check it, and the node once to apply it")
     func decodedTwice() async throws {
         let client = try RaftClient([try start(one, of: [one])], in: systems[0])
+        // The first command of a type is also decoded to judge that type.
+        _ = try Versioned.encode(command: Versioned.Command(version: 1))
         let before = decodings.load(ordering: .relaxed)
         #expect(try await client.submit(Versioned.Command(version: 1), timeout: patience) == 1)
         let count = decodings.load(ordering: .relaxed) - before

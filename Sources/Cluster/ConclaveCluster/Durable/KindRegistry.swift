@@ -13,6 +13,8 @@ final class KindRegistry: Sendable {
     let stateTypes = Guarded<[ClusterName: any DurableBehavior.Type]>([:])
     /// The counters for each kind of actor and of job.
     let counters = Guarded<(turns: [String: WorkCounter], attempts: [String: WorkCounter])>(([:], [:]))
+    /// The fields that the log has named, because their own decoder changes them.
+    let unstableFields = Guarded<[ClusterName: Set<String>]>([:])
     let failedCasts: FailedCastLog
 
     init(

@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveClusterState
 import ConclaveCoding
+import ConclaveSystem
 
 // A key without a stored state has the value of `init()`, so all builds of a version must agree on that value.
 // These functions run the program's code.
@@ -20,7 +21,7 @@ extension LocalReplica {
         guard let record = records[UInt64(clamping: Actor.version)], case var initial = initialValue(of: type),
             initial.differs(from: record)
         else { return [] }
-        let fields = initial.changedFields(since: record) { Actor() }
+        let fields = initial.changedFields(since: record, of: { Actor() }, wait: hasThreads ? blockThread : { _ in })
         initialValues.withLock { $0[ObjectIdentifier(type)] = initial }
         return fields
     }
@@ -32,4 +33,10 @@ extension LocalReplica {
         let problem = "\(actor) needs values of init(), which \(FieldTexts.changedDefaults(fields))"
         throw ClusterError(.incompatible, "\(problem). \(FieldTexts.remedyForDefaults)")
     }
+}
+
+/// Other actors are not delayed.
+func blockThread(for duration: Duration) {
+    // Only the body could throw.
+    try? runBlocking { SystemThread.sleep(for: duration) }
 }

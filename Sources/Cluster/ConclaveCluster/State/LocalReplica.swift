@@ -11,6 +11,8 @@ final class LocalReplica: Sendable {
     let view: ReplicaView
     /// By the type of a durable actor. See `initialValue(of:)`.
     let initialValues = Guarded<[ObjectIdentifier: InitialValue]>([:])
+    /// False in a simulation.
+    let hasThreads: Bool
     private let restoreTime: Microseconds?
     private let jobLimitBytes: Int
 
@@ -19,8 +21,10 @@ final class LocalReplica: Sendable {
         _ raft: RaftServer<ClusterMachine>,
         _ view: ReplicaView,
         restoreTime: Microseconds?,
-        jobLimitBytes: Int
+        jobLimitBytes: Int,
+        hasThreads: Bool
     ) {
+        self.hasThreads = hasThreads
         self.local = local
         self.raft = raft
         self.view = view

@@ -18,7 +18,10 @@ enum FieldTexts {
         and migrate
         """
     static let remedyForDefaults =
-        "Restore those values. Or raise `version`, so that each key that has not stored them gets the new ones"
+        """
+        Restore those values. Or raise `version`, so that each key that has not stored them gets the new ones. If one \
+        varies by itself, make its field optional, and set it in a turn
+        """
     static let remedyForImport = """
         Check the spelling. If a newer build has exported it, import with that build. To drop a field, remove it \
         from the line, or \(removal)

@@ -22,6 +22,8 @@ package struct InitialValue: Sendable {
     /// A default with two equally likely values passes as constant once in 2^32 comparisons.
     private static var sampleCount: Int { 32 }
 
+    /// When the first value was made.
+    private let sampledAt = Date().timeIntervalSince1970
     /// By path. It lacks the fields that are known to vary, such as `UUID()`.
     private var fields: [UInt64: Field] = [:]
 
@@ -45,9 +47,22 @@ package struct InitialValue: Sendable {
     package func differs(from record: Set<UInt64>) -> Bool { fields.contains { Self.differs($0, $1, from: record) } }
 
     /// The constant fields for which `record` has another value. Sorted. It calls `make` only if one differs.
-    package mutating func changedFields(since record: Set<UInt64>, of make: () -> some Encodable) -> [String] {
-        for _ in 0..<Self.sampleCount {
+    ///
+    /// A field is constant only if it has kept its value for a second, because it may count whole seconds.
+    ///
+    /// - Parameter wait: blocks for the rest of that second.
+    package mutating func changedFields(
+        since record: Set<UInt64>,
+        of make: () -> some Encodable,
+        wait: (Duration) -> Void
+    ) -> [String] {
+        for sample in 1...Self.sampleCount {
             guard differs(from: record) else { return [] }
+            if sample == Self.sampleCount, case let age = Date().timeIntervalSince1970 - sampledAt,
+                (0..<1).contains(age)
+            {
+                wait(.seconds(1 - age))
+            }
             removeVarying(make)
         }
         return Set(fields.filter { Self.differs($0, $1, from: record) }.map(\.value.name)).sorted()

@@ -1,3 +1,23 @@
+extension WireFormat {
+    /// The outermost fields in which two values differ, apart from the order of sets. Sorted.
+    package static func fields<Value: Encodable>(differingIn first: Value, _ second: Value) throws -> [String] {
+        func digests(_ value: Value) throws -> [String: UInt64] {
+            try bytes(of: value, for: .digest).withUnsafeBytes { bytes in
+                let input = WireBytes(checked: bytes)
+                guard input[0] == Tag.record else { return ["self": input.contentDigest(at: 0)] }
+                var digests: [String: UInt64] = [:]
+                input.forEachWrittenField(at: 0) {
+                    digests[input.name(of: $0)] = input.contentDigest(at: Int($0.value))
+                }
+                return digests
+            }
+        }
+        let one = try digests(first)
+        let other = try digests(second)
+        return Set(one.keys).union(other.keys).filter { one[$0] != other[$0] }.sorted()
+    }
+}
+
 extension WireBytes {
     /// A field at any depth. The entries of a dictionary are no fields.
     struct NestedField {

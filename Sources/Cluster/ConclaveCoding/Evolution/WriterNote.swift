@@ -6,7 +6,8 @@ import ConclaveCollections
 /// counts, so no decoder sees the note. Its value is bytes: C0 DE, then four bytes for each entry, lowest first.
 /// An entry is the upper 31 bits of a path, and a bit that says whether the field is `derived`.
 ///
-/// A retained field has two derived entries: its path, and its path with the step `Digest.record`.
+/// A retained field has two derived entries: its path, and its path with the step `Digest.record`. An unstable field
+/// has one, whose path is the digest of its name, such as `items.date`, with the step `Digest.record - 2`.
 struct WriterNote {
     private static var magic: [UInt8] { [0xC0, 0xDE] }
     private static var mostEntries: Int { 1024 }
@@ -23,7 +24,8 @@ struct WriterNote {
     }
 
     /// `scan` comes from the writer's own type and bytes.
-    init(_ scan: ValueScan) {
+    init(_ scan: ValueScan, unstable: [String]) {
+        for name in unstable { insert(Self.entry(Self.path(ofUnstable: name), isDerived: true)) }
         for path in scan.absent { insert(Self.entry(path, isDerived: false)) }
         for value in scan.unread { insert(Self.entry(value.path, isDerived: true)) }
     }
@@ -50,6 +52,14 @@ struct WriterNote {
     /// Whether this field comes from a lower version, and a writer of data format 7 has *retained* it beside a field
     /// that seemed to replace it. Later writers only carry that mark.
     func isRetained(_ path: UInt64) -> Bool { isDerived(path) && isDerived(Digest.join(path, Digest.record)) }
+
+    /// Whether the writer's own decoder changes a value of this field.
+    func isUnstable(_ name: String) -> Bool { isDerived(Self.path(ofUnstable: name)) }
+
+    /// Whether a note can be attached to these bytes.
+    static func fits(_ bytes: [UInt8]) -> Bool {
+        bytes.withUnsafeBytes { firstRecord(at: 0, in: WireBytes(checked: $0)) != nil }
+    }
 
     mutating func addRetained(_ path: UInt64) {
         insert(Self.entry(path, isDerived: true))
@@ -94,6 +104,10 @@ struct WriterNote {
             rewrite(0, into: &output)
             return output
         }
+    }
+
+    private static func path(ofUnstable name: String) -> UInt64 {
+        Digest.join(Array(name.utf8).withUnsafeBytes(Digest.of), Digest.record - 2)
     }
 
     private static func entry(_ path: UInt64, isDerived: Bool) -> UInt32 {

@@ -75,7 +75,7 @@ final class Draft {
     /// The outermost type, while each value so far has a complete `CodedForm`. Nil if no caller asks.
     @exclusivity(unchecked) var completeType: Any.Type?
     /// Those of the value that is being encoded. See `CodedForm`.
-    @exclusivity(unchecked) var nestedKeys: Any.Type?
+    @exclusivity(unchecked) var lastKeys: Any.Type?
 
     /// Calls `body` with an empty draft.
     @inline(__always)
@@ -170,10 +170,10 @@ final class Draft {
         let part = addValue(to: parent, name: name)
         guard halt == nil else { throw haltError }
         calls += 1
-        let outerKeys = nestedKeys.take()
+        let outerKeys = lastKeys.take()
         defer {
             calls -= 1
-            nestedKeys = outerKeys
+            lastKeys = outerKeys
         }
         do {
             try value.encode(to: WireEncoder(draft: self, part: part))
@@ -185,9 +185,9 @@ final class Draft {
             if parts[parent].kind == .single { parts[parent].kind = .empty }
             throw error
         }
-        if let completeType, !CodedForm(type(of: value), nestedKeys: nestedKeys, in: completeType).isComplete {
-            self.completeType = nil
-        }
+        guard let completeType else { return }
+        let form = CodedForm(type(of: value), lastKeys: lastKeys, in: completeType)
+        if !form.isComplete, form.ofCase(of: value)?.isComplete != true { self.completeType = nil }
     }
 
     private func putInteger<T: FixedWidthInteger>(_ value: T, _ parent: Int, _ name: String?) throws {

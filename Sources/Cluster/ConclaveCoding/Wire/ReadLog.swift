@@ -1,3 +1,5 @@
+import ConclaveBytes
+
 /// What a type did while it decoded a value. All numbers are offsets in the input.
 final class ReadLog {
     /// A field that the type asked for, and that the record does not have.
@@ -9,6 +11,7 @@ final class ReadLog {
     /// Whether `pairLists` and `hasSets` are filled. That takes a search at run time for each list.
     let findsPairs: Bool
     let readScalar: ScalarReader?
+    let asked: AskedKeys?
     // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
     /// The values that were read, and the containers that were opened. If all the content of a container was read at
     /// once, the complement of its offset follows.
@@ -28,7 +31,8 @@ final class ReadLog {
     @exclusivity(unchecked) var hasObjects = false
     @exclusivity(unchecked) private var lastRead = -1
 
-    init(findsPairs: Bool, readScalar: ScalarReader? = nil) {
+    init(findsPairs: Bool, readScalar: ScalarReader? = nil, asked: AskedKeys? = nil) {
+        self.asked = asked
         self.findsPairs = findsPairs
         self.readScalar = readScalar
     }

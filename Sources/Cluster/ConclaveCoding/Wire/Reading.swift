@@ -1,3 +1,5 @@
+import ConclaveBytes
+
 /// Where a value is in the input.
 struct Place {
     let offset: Int
@@ -162,7 +164,9 @@ final class Reading {
             if mark == .set { log.hasSets = true }
         }
         do {
-            return try T(from: WireDecoder(reading: self, place: place))
+            let decoder = WireDecoder(reading: self, place: place)
+            guard let asked = log?.asked else { return try T(from: decoder) }
+            return try asked.decode(type, at: place.offset) { try T(from: decoder) }
         } catch {
             log?.forgetReads(from: readCount)
             readsInOrder = .min

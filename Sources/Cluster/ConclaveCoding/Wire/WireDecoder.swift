@@ -1,6 +1,8 @@
 // The decoder and its containers are handles of a place in a `Reading`. Those that are existentials fit without a box.
 // One generic method serves all overloads of `decode`, except those for 128 bits, whose defaults would throw.
 
+import ConclaveBytes
+
 struct WireDecoder: Decoder, SingleValueDecodingContainer {
     let reading: Reading
     let place: Place
@@ -9,7 +11,9 @@ struct WireDecoder: Decoder, SingleValueDecodingContainer {
     var userInfo: [CodingUserInfoKey: Any] { (reading.context as? any DecodingContext)?.userInfo ?? [:] }
 
     func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
-        AnyContainers.of(type).decoding(try reading.openRecord(at: place), in: reading)
+        let record = try reading.openRecord(at: place)
+        reading.log?.asked?.open(type)
+        return AnyContainers.of(type).decoding(record, in: reading)
     }
 
     func unkeyedContainer() throws -> any UnkeyedDecodingContainer { try ListDecoder(reading, at: place) }
@@ -93,6 +97,7 @@ struct RecordDecoder<Key: CodingKey>: RecordDecoding {
     @inline(__always)
     private func find(_ key: some CodingKey, isRequired: Bool) throws -> Int? {
         guard !reading.isHalted else { return nil }
+        reading.log?.asked?.add(key)
         var name = key.stringValue
         return try name.withUTF8 { utf8 in
             let name = UnsafeRawBufferPointer(utf8)

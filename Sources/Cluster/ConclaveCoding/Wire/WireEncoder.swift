@@ -10,6 +10,7 @@ struct WireEncoder: Encoder, SingleValueEncodingContainer {
 
     func container<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
         draft.open(part, as: .record)
+        draft.lastKeys = type
         return AnyContainers.of(type).encoding(part, of: draft)
     }
 
@@ -52,7 +53,7 @@ struct RecordEncoder<Key: CodingKey>: RecordEncoding {
     func encode(_ value: UInt128, forKey key: Key) throws { try draft.put(value, in: part, name: key.stringValue) }
 
     func nestedContainer<Nested: CodingKey>(keyedBy: Nested.Type, forKey key: Key) -> KeyedEncodingContainer<Nested> {
-        draft.nestedKeys = keyedBy
+        draft.lastKeys = keyedBy
         let nested = draft.nestedContainer(.record, in: part, name: key.stringValue)
         return AnyContainers.of(keyedBy).encoding(nested, of: draft)
     }

@@ -1,5 +1,7 @@
 // What the checks for lost properties and ignored fields need. The usual value passes each without an allocation.
 
+package import ConclaveBytes
+
 extension WireFormat {
     /// Like ``encode(_:into:limit:context:)``. Returns false if the value has a `CodedForm` that may be incomplete.
     package static func encodeAndLookUpForms<T: Encodable>(
@@ -20,6 +22,13 @@ extension WireFormat {
             isComplete = draft.completeType != nil
         }
         return isComplete
+    }
+
+    /// Encodes and decodes a value, and fills in the keys that its types ask for.
+    package static func copy<T: Codable>(of value: T, context: AnyObject?, asked: AskedKeys) throws -> T {
+        var bytes: [UInt8] = []
+        try encode(value, into: &bytes, limit: .max, context: context)
+        return try decode(T.self, from: bytes, context: context, log: ReadLog(findsPairs: false, asked: asked))
     }
 
     /// Like ``decode(_:from:context:)``. Returns nil unless the type reads all values that are not nil, in their order.

@@ -27,7 +27,7 @@ package enum MachineJSON {
 
     /// Encodes a value for other builds, and marks it if this build reads all of it.
     ///
-    /// Throws `LostProperties` if the decoded copy lacks the value of a stored property.
+    /// Throws `LostProperties` if a stored property has no place in its coding.
     ///
     /// - Parameter ifUnreadable: called if this build cannot decode the result. By default, it throws the error.
     static func encodeMarked<Value: Codable>(
@@ -35,18 +35,12 @@ package enum MachineJSON {
         ifUnreadable: (Data, any Error) throws -> Void = { throw $1 }
     ) throws -> Data {
         let data = try encode(value)
-        func requireProperties(in copy: Value, unreadKeys: Set<String> = []) throws {
-            try PropertyCheck.run(on: value, listed: listedAsUnstored, unreadKeys: unreadKeys) { (copy, true) }
+        try PropertyCheck.run(on: value, listed: listedAsUnstored) { asked in
+            (try? decoder.decode(WatchedForKeys<Value>.self, from: data, configuration: asked))?.value
+                ?? (try? decode(Value.self, data))
         }
-        if let own = try? decode(WatchedWithKeys<Value>.self, data) {
-            try requireProperties(in: own.value, unreadKeys: own.unreadKeys)
-            if own.skipped.isEmpty || (try? decodeWhole(Value.self, data)) != nil { return data + [wholeMark] }
-            return data
-        }
-        switch Result(catching: { try decode(Value.self, data) }) {
-        case .success(let copy): try requireProperties(in: copy)
-        case .failure(let error): try ifUnreadable(data, error)
-        }
+        if (try? decodeWhole(Value.self, data)) != nil { return data + [wholeMark] }
+        do { _ = try decode(Value.self, data) } catch { try ifUnreadable(data, error) }
         return data
     }
 
@@ -85,9 +79,13 @@ package enum MachineJSON {
     }
 
     static func decode<Value: Decodable>(_ type: Value.Type, _ data: Data) throws -> Value {
+        try decoder.decode(type, from: data)
+    }
+
+    private static var decoder: JSONDecoder {
         let decoder = JSONDecoder()
         decoder.nonConformingFloatDecodingStrategy =
             .convertFromString(positiveInfinity: "inf", negativeInfinity: "-inf", nan: "nan")
-        return try decoder.decode(type, from: data)
+        return decoder
     }
 }

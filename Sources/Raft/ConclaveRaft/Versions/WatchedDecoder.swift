@@ -1,3 +1,5 @@
+import ConclaveBytes
+
 #if canImport(FoundationEssentials)
     import FoundationEssentials
 #else
@@ -17,18 +19,12 @@ struct Watched<Value: Decodable>: Decodable {
     }
 }
 
-/// Like `Watched`. It also notes each key that the type has not asked for, even if its `CodingKeys` have it.
-struct WatchedWithKeys<Value: Decodable>: Decodable {
+/// A decoded value. Decoding fills in the keys that its types ask for.
+struct WatchedForKeys<Value: Decodable>: DecodableWithConfiguration {
     let value: Value
-    let skipped: Set<String>
-    /// Names, without paths.
-    let unreadKeys: Set<String>
 
-    init(from decoder: any Decoder) throws {
-        let watched = WatchedDecoder(decoder, notes: Notes(unreadKeys: []))
-        value = try watched.decode(Value.self)
-        skipped = watched.skippedPaths
-        unreadKeys = watched.notes.unreadKeys ?? []
+    init(from decoder: any Decoder, configuration: AskedKeys) throws {
+        value = try WatchedDecoder(decoder, notes: Notes(asked: configuration)).decode(Value.self)
     }
 }
 
@@ -47,9 +43,9 @@ struct UserInfoUse<Value: Decodable>: Decodable {
 private final class Notes {
     var hasReadUserInfo = false
     /// Nil if no caller asks.
-    var unreadKeys: Set<String>?
+    let asked: AskedKeys?
 
-    init(unreadKeys: Set<String>? = nil) { self.unreadKeys = unreadKeys }
+    init(asked: AskedKeys? = nil) { self.asked = asked }
 }
 
 /// Decodes one JSON value with Foundation's decoder, and records what the type leaves out: keys that none of its
@@ -64,8 +60,6 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
     /// Parts that were passed on as containers or decoders. They are complete when this value is.
     private var open: [(name: String, part: WatchedDecoder)] = []
     private var skippedInParts: Set<String> = []
-    /// Empty unless `notes` collects the unread keys.
-    private var readKeys: Set<String> = []
     let notes: Notes
 
     init(_ base: any Decoder, notes: Notes = Notes()) {
@@ -86,18 +80,21 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
         if hasUnreadElements { paths.insert("[]") }
         // A type without properties asks for no container.
         guard let object = object ?? (hasNoKeys ? nil : try? base.container(keyedBy: AnyKey.self)) else { return paths }
-        for key in object.allKeys where !readKeys.contains(key.stringValue) {
-            notes.unreadKeys?.insert(key.stringValue)
-            if !knows(key.stringValue) && (try? object.decodeNil(forKey: key)) != true { paths.insert(key.stringValue) }
+        for key in object.allKeys where !knows(key.stringValue) && (try? object.decodeNil(forKey: key)) != true {
+            paths.insert(key.stringValue)
         }
         return paths
     }
 
-    /// Notes that the type asks for the value of this key.
+    /// Notes that the type asks for this key.
     func read(_ key: some CodingKey) -> AnyKey {
-        let key = AnyKey(key)
-        if notes.unreadKeys != nil { readKeys.insert(key.stringValue) }
-        return key
+        notes.asked?.add(key)
+        return AnyKey(key)
+    }
+
+    private func make<Value: Decodable>(_ type: Value.Type) throws -> Value {
+        guard let asked = notes.asked else { return try Value(from: self) }
+        return try asked.decode(type, at: Int(bitPattern: ObjectIdentifier(self))) { try Value(from: self) }
     }
 
     private func knows(_ key: String) -> Bool {
@@ -108,6 +105,7 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
         let object = try object ?? base.container(keyedBy: AnyKey.self)
         self.object = object
         keyTypes.append(type)
+        notes.asked?.open(type)
         return KeyedDecodingContainer(WatchedObject(base: object, owner: self))
     }
 
@@ -123,7 +121,7 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
     func decodeNil() -> Bool { (try? base.singleValueContainer().decodeNil()) ?? false }
 
     func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
-        isPlain(type) ? try plain(type) : try Value(from: self)
+        isPlain(type) ? try plain(type) : try make(type)
     }
 
     func decode(_ type: Int128.Type) throws -> Int128 { try plain(type) }
@@ -137,7 +135,7 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
 
     func decodePart<Value: Decodable>(_ type: Value.Type, named name: String, from base: any Decoder) throws -> Value {
         let part = WatchedDecoder(base, notes: notes)
-        let value = try Value(from: part)
+        let value = try part.make(type)
         for path in part.skippedPaths { skippedInParts.insert("\(name).\(path)") }
         return value
     }
@@ -183,7 +181,7 @@ private struct WatchedObject<Key: CodingKey>: KeyedDecodingContainerProtocol {
     var codingPath: [any CodingKey] { base.codingPath }
     var allKeys: [Key] { base.allKeys.compactMap { Key(stringValue: $0.stringValue) } }
 
-    func contains(_ key: Key) -> Bool { base.contains(AnyKey(key)) }
+    func contains(_ key: Key) -> Bool { base.contains(owner.read(key)) }
     func decodeNil(forKey key: Key) throws -> Bool { try base.decodeNil(forKey: owner.read(key)) }
     func decode(_ type: Int128.Type, forKey key: Key) throws -> Int128 {
         try base.decode(type, forKey: owner.read(key))

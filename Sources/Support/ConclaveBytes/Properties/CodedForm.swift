@@ -16,16 +16,26 @@ package struct CodedForm: Hashable {
 
     private let hash: UInt64
 
-    /// - Parameter nestedKeys: the keys of the last keyed container that the value has nested in another. Each case of
-    ///   an enum has its own.
-    package init(_ type: Any.Type, nestedKeys: Any.Type?, in outermost: Any.Type) {
+    /// - Parameter lastKeys: the keys of the last keyed container that the value has opened. Each case of an enum has
+    ///   its own.
+    package init(_ type: Any.Type, lastKeys: Any.Type?, in outermost: Any.Type) {
         func add(_ type: Any.Type, to hash: UInt64) -> UInt64 {
             (hash ^ hash >> 32 ^ UInt64(UInt(bitPattern: ObjectIdentifier(type)))) &* 0x9E37_79B9_7F4A_7C15
         }
-        hash = add(nestedKeys ?? type, to: add(type, to: add(outermost, to: 0))) | 1
+        hash = add(lastKeys ?? type, to: add(type, to: add(outermost, to: 0))) | 1
     }
 
-    /// Whether a value of this form has been seen to encode all its properties.
+    private init(hash: UInt64) { self.hash = hash | 1 }
+
+    /// The form of one case, for an enum whose hand-coded cases share their keys. Nil for a value that is no enum.
+    package func ofCase<Value>(of value: Value) -> CodedForm? {
+        guard !(Value.self is AnyClass || Value.self is any CustomReflectable.Type),
+            case let mirror = Mirror(reflecting: value), mirror.displayStyle == .enum
+        else { return nil }
+        return CodedForm(hash: hash ^ UInt64(truncatingIfNeeded: mirror.children.first?.label.hashValue ?? 2))
+    }
+
+    /// Whether this form has passed by its shape.
     package var isComplete: Bool {
         var slot = firstSlot
         let end = slot + Self.slotsInSearch

@@ -8,22 +8,27 @@ final class Reflection {
         let label: String
         let value: Any
 
+        var isLazy: Bool { label.hasPrefix(Reflection.lazyPrefix) }
+
         /// As the program declares it. The storage of a `lazy` or wrapped property has a prefix.
         var name: String {
-            let prefix = ["$__lazy_storage_$_", "_"].first { label.hasPrefix($0) } ?? ""
+            let prefix = [Reflection.lazyPrefix, "_"].first { label.hasPrefix($0) } ?? ""
             return label.dropFirst(prefix.count).first?.isNumber == true ? label : String(label.dropFirst(prefix.count))
         }
     }
 
+    private static let lazyPrefix = "$__lazy_storage_$_"
+
     /// A program cannot change the coding of their types.
     private static let systemModules: Set<Substring> = [
         "Swift", "_Concurrency", "Synchronization", "Observation", "Dispatch", "Foundation", "FoundationEssentials",
-        "FoundationInternationalization", "CoreFoundation", "CoreGraphics", "__C",
+        "FoundationInternationalization", "CoreFoundation", "CoreGraphics", "__C", "_StringProcessing",
     ]
 
     private let outermost: Any.Type
     private let listed: (Any.Type) -> Set<String>
     private var systemTypes: [ObjectIdentifier: Bool] = [:]
+    private var declaredKeys: [[ObjectIdentifier]: Bool] = [:]
     private var lists: [ObjectIdentifier: Set<String>] = [:]
 
     init(outermost: Any.Type, listed: @escaping (Any.Type) -> Set<String>) {
@@ -37,9 +42,7 @@ final class Reflection {
     /// Whether the value is of the program, and its mirror has its stored properties.
     func showsProperties(of value: Any) -> Bool {
         let type = type(of: value)
-        return
-            !(type is any CustomReflectable.Type || type is any FullyCoded.Type || isOfSystem(type)
-            || isReference(value))
+        return !(type is any CustomReflectable.Type || type is any FullyCoded.Type || isOfSystem(type))
     }
 
     func isOfSystem(_ type: Any.Type) -> Bool {
@@ -49,26 +52,46 @@ final class Reflection {
         return isOfSystem
     }
 
-    /// Whether the value is an actor, or an object that encodes only its id, as a distributed actor does.
+    /// Whether the value is an actor, or an object that may encode only its id, as a distributed actor does.
     ///
-    /// Do not reflect such a value: a remote actor has no memory for its properties.
-    func isReference(_ value: Any) -> Bool {
-        func writesOnlyID<Object: Identifiable & Encodable>(_ object: Object) -> Bool {
-            Written(by: object).entries == [Written.Entry(name: nil, type: unwrapped(Object.ID.self))]
-        }
-        guard type(of: value) is AnyClass else { return false }
-        guard let object = value as? any Identifiable & Encodable else { return value is any Actor }
-        return writesOnlyID(object)
+    /// Do not reflect such a value unless it has written keys: a remote actor has no memory for its properties.
+    static func mayBeReference(_ value: Any) -> Bool {
+        type(of: value) is AnyClass && (value is any Identifiable & Encodable || value is any Actor)
+    }
+
+    /// What an optional or a wrapper holds. Nil for an object.
+    static func onlyContent(of value: Any) -> Any? {
+        guard !(type(of: value) is AnyClass), case let children = Mirror(reflecting: value).children else { return nil }
+        return children.count == 1 ? children.first?.value : nil
+    }
+
+    /// Whether `type` itself declares these keys. The name of a private type has one more part, in parentheses.
+    func isDeclared(_ keys: any CodingKey.Type, in type: Any.Type) -> Bool {
+        let pair = [ObjectIdentifier(keys), ObjectIdentifier(type)]
+        if let known = declaredKeys[pair] { return known }
+        let name = String(reflecting: keys)
+        let prefix = String(reflecting: type) + "."
+        let ownParts = name.dropFirst(prefix.count).split(separator: ".").count { !$0.hasPrefix("(") }
+        declaredKeys[pair] = name.hasPrefix(prefix) && ownParts == 1
+        return name.hasPrefix(prefix) && ownParts == 1
+    }
+
+    /// Whether this is a date, or a number with a fraction.
+    func mayBeRounded(_ type: Any.Type) -> Bool {
+        guard isOfSystem(type), !(type is any BinaryInteger.Type) else { return false }
+        return type is any AdditiveArithmetic.Type || Self.name(of: type) == "Date"
     }
 
     /// Includes those of superclasses. An enum's payloads have the names that Swift encodes.
     func properties(in mirror: Mirror) -> [Property] {
         guard mirror.displayStyle == .enum else {
             let own = mirror.children.map { Property(label: $0.label ?? "", value: $0.value) }
-            return own + (mirror.superclassMirror.map(properties) ?? [])
+            // A macro has made these, as `@Observable` does.
+            return own.filter { !$0.label.hasPrefix("_$") } + (mirror.superclassMirror.map(properties) ?? [])
         }
         guard let payload = mirror.children.first?.value else { return [] }
-        guard !isReference(payload), case let tuple = Mirror(reflecting: payload), tuple.displayStyle == .tuple else {
+        guard !Self.mayBeReference(payload), case let tuple = Mirror(reflecting: payload), tuple.displayStyle == .tuple
+        else {
             return [Property(label: "_0", value: payload)]
         }
         return tuple.children.enumerated().map { position, child in

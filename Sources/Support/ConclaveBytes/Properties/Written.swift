@@ -1,35 +1,95 @@
 /// What one call of `encode(to:)` writes, without the content of its parts.
-final class Written {
-    struct Entry: Equatable {
+struct Written {
+    struct Entry {
+        enum Content {
+            case value(Any.Type, isNil: Bool)
+            /// A nested keyed container, whose entries follow.
+            case record
+            /// A nested list or encoder, whose entries follow.
+            case other
+        }
+
+        let content: Content
         /// Nil for an element of a list, and for a single value.
-        let name: String?
-        /// The type within all optionals. Nil for a nested container, whose entries follow as if they were the value's.
-        let type: ObjectIdentifier?
+        var name: String?
+        var keyType: (any CodingKey.Type)?
+        /// The name of the outermost container that holds this entry.
+        var outerName: String?
+        /// Only the first entries have it.
+        var value: Any?
+
+        var isNil: Bool { if case .value(_, let isNil) = content { isNil } else { false } }
+        var isContainer: Bool { if case .value = content { false } else { true } }
     }
+
+    /// Gets each part that is not plain, after the parts within it.
+    typealias Visitor = (CodedForm, Written, _ part: () -> Any) -> Void
 
     /// A nil that `encodeIfPresent` leaves out has an entry too.
     fileprivate(set) var entries: [Entry] = []
-    /// See ``CodedForm``.
-    fileprivate(set) var nestedKeys: Any.Type?
-    private let check: PropertyCheck?
+    /// Those of its keyed containers, in their order.
+    fileprivate(set) var keyTypes: [any CodingKey.Type] = []
+    /// Whether the value itself is a keyed container.
+    fileprivate(set) var isKeyed = false
 
-    /// - Parameter check: visits each part.
-    init(by value: some Encodable, for check: PropertyCheck? = nil) {
-        self.check = check
-        // The real encoder reports errors. Here, an error only leaves properties without entries, which are compared.
-        try? value.encode(to: ListingEncoder(written: self))
+    static func list<Value: Encodable>(_ value: Value, _ visitor: @escaping Visitor) {
+        Listing(Value.self, visitor, at: nil).list(value)
+    }
+}
+
+/// One call of `encode(to:)` while it runs.
+private final class Listing {
+    typealias Entry = Written.Entry
+
+    /// A type with more elements is a collection.
+    private static var keptValues: Int { 64 }
+
+    var written = Written()
+    private let outermost: Any.Type
+    private let visitor: Written.Visitor
+    private let place: (encoder: ListingEncoder, key: (any CodingKey)?)?
+
+    init(_ outermost: Any.Type, _ visitor: @escaping Written.Visitor, at place: (ListingEncoder, (any CodingKey)?)?) {
+        self.outermost = outermost
+        self.visitor = visitor
+        self.place = place
     }
 
-    fileprivate func add<Value: Encodable>(_ value: Value?, named name: String?) {
-        entries.append(Entry(name: name, type: unwrapped(Value.self)))
-        if let value, !isPlain(Value.self) { check?.visit(value) }
+    var codingPath: [any CodingKey] {
+        guard let place else { return [] }
+        return place.encoder.codingPath + (place.key.map { [$0] } ?? [])
     }
 
-    fileprivate func addNil(named name: String?) { add(Never?.none, named: name) }
+    func list(_ value: some Encodable) {
+        // The real encoder has had this value, and has reported its errors.
+        guard (try? value.encode(to: ListingEncoder(listing: self))) != nil else { return }
+        var form = CodedForm(type(of: value), lastKeys: written.keyTypes.last, in: outermost)
+        if !form.isComplete, written.keyTypes.count == 1, !written.entries.contains(where: \.isContainer) {
+            form = form.ofCase(of: value) ?? form
+        }
+        visitor(form, written) { value }
+    }
 
-    fileprivate func nest(named name: String) -> ListingEncoder {
-        entries.append(Entry(name: name, type: nil))
-        return ListingEncoder(written: self)
+    /// - Parameter type: the declared type, which may be optional.
+    func add<Value: Encodable>(
+        _ value: Value?,
+        of type: Any.Type = Value.self,
+        at key: (any CodingKey)?,
+        in encoder: ListingEncoder
+    ) {
+        add(.value(type, isNil: value == nil), at: key, in: encoder)
+        guard let value else { return }
+        if written.entries.count <= Self.keptValues { written.entries[written.entries.count - 1].value = value }
+        if !isPlain(Value.self) { Listing(outermost, visitor, at: (encoder, key)).list(value) }
+    }
+
+    func add(_ content: Entry.Content, at key: (any CodingKey)?, in encoder: ListingEncoder) {
+        var entry = Entry(content: content, outerName: encoder.outerName)
+        if let key, case let keyType = type(of: key), keyType != Position.self {
+            entry.name = key.stringValue
+            entry.keyType = keyType
+        }
+        written.entries.append(entry)
     }
 }
 
@@ -37,8 +97,8 @@ final class Written {
 package func isListing(_ encoder: any Encoder) -> Bool { encoder is ListingEncoder }
 
 /// The type within all optionals.
-func unwrapped(_ type: Any.Type) -> ObjectIdentifier {
-    isPlain(type) ? ObjectIdentifier(type) : (type as? any AnyOptional.Type)?.content ?? ObjectIdentifier(type)
+func unwrapped(_ type: Any.Type) -> Any.Type {
+    isPlain(type) ? type : (type as? any AnyOptional.Type)?.content ?? type
 }
 
 /// Whether encoders write this type themselves.
@@ -51,65 +111,115 @@ private let plainTypes = Set(
     ] as [Any.Type]).map { ObjectIdentifier($0) }
 )
 
-private protocol AnyOptional { static var content: ObjectIdentifier { get } }
+private protocol AnyOptional { static var content: Any.Type { get } }
 
 extension Optional: AnyOptional {
-    fileprivate static var content: ObjectIdentifier { unwrapped(Wrapped.self) }
+    fileprivate static var content: Any.Type { unwrapped(Wrapped.self) }
 }
 
 // One generic method serves all overloads of `encode`, except those for 128 bits, whose defaults would throw.
 
-private struct ListingEncoder: Encoder, SingleValueEncodingContainer, UnkeyedEncodingContainer {
-    let written: Written
+/// The step of a coding path to an element, or to a superclass.
+private struct Position: CodingKey {
+    static var superclass: Self { Self(intValue: nil) }
 
-    var codingPath: [any CodingKey] { [] }
+    let intValue: Int?
+
+    var stringValue: String { intValue.map(String.init) ?? "super" }
+
+    init(intValue: Int?) { self.intValue = intValue }
+    init(intValue: Int) { self.intValue = intValue }
+    init?(stringValue: String) { nil }
+}
+
+private struct ListingEncoder: Encoder, SingleValueEncodingContainer {
+    let listing: Listing
+    /// From the value to this container.
+    var steps: [any CodingKey] = []
+    /// See `Written.Entry`.
+    var outerName: String?
+
+    var codingPath: [any CodingKey] { listing.codingPath + steps }
     var userInfo: [CodingUserInfoKey: Any] { [:] }
-    var count: Int { written.entries.count }
 
     func container<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
-        KeyedEncodingContainer(ListingFields(written: written))
+        listing.written.keyTypes.append(type)
+        if steps.isEmpty { listing.written.isKeyed = true }
+        return KeyedEncodingContainer(ListingFields(encoder: self))
     }
 
-    func unkeyedContainer() -> any UnkeyedEncodingContainer { self }
+    func unkeyedContainer() -> any UnkeyedEncodingContainer { ListingElements(encoder: self) }
     func singleValueContainer() -> any SingleValueEncodingContainer { self }
 
-    func encodeNil() { written.addNil(named: nil) }
-    func encode(_ value: some Encodable) { written.add(value, named: nil) }
-    func encode(_ value: Int128) { written.add(value, named: nil) }
-    func encode(_ value: UInt128) { written.add(value, named: nil) }
+    func encodeNil() { listing.add(Never?.none, at: nil, in: self) }
+    func encode(_ value: some Encodable) { listing.add(value, at: nil, in: self) }
+    func encode(_ value: Int128) { listing.add(value, at: nil, in: self) }
+    func encode(_ value: UInt128) { listing.add(value, at: nil, in: self) }
+
+    func nested(_ content: Written.Entry.Content, at key: any CodingKey) -> Self {
+        listing.add(content, at: key, in: self)
+        return Self(listing: listing, steps: steps + [key], outerName: outerName ?? key.stringValue)
+    }
+}
+
+private struct ListingElements: UnkeyedEncodingContainer {
+    let encoder: ListingEncoder
+    var count = 0
+
+    var codingPath: [any CodingKey] { encoder.codingPath }
+
+    mutating func encodeNil() { add(Never?.none) }
+    mutating func encode(_ value: some Encodable) { add(value) }
+    mutating func encode(_ value: Int128) { add(value) }
+    mutating func encode(_ value: UInt128) { add(value) }
 
     /// Foundation's `Data` encodes itself with this method.
-    func encode<Bytes: Sequence>(contentsOf bytes: Bytes) where Bytes.Element == UInt8 { encode([UInt8]()) }
-
-    func nestedContainer<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
-        container(keyedBy: type)
+    mutating func encode<Bytes: Sequence>(contentsOf bytes: Bytes) where Bytes.Element == UInt8 {
+        _ = encoder.nested(.other, at: Position(intValue: count))
+        count += bytes.underestimatedCount
     }
 
-    func nestedUnkeyedContainer() -> any UnkeyedEncodingContainer { self }
-    func superEncoder() -> any Encoder { self }
+    mutating func nestedContainer<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
+        superEncoder().container(keyedBy: type)
+    }
+
+    mutating func nestedUnkeyedContainer() -> any UnkeyedEncodingContainer { superEncoder().unkeyedContainer() }
+    mutating func superEncoder() -> any Encoder { encoder.nested(.other, at: next()) }
+
+    private mutating func add<Value: Encodable>(_ value: Value?) { encoder.listing.add(value, at: next(), in: encoder) }
+
+    private mutating func next() -> Position {
+        defer { count += 1 }
+        return Position(intValue: count)
+    }
 }
 
 private struct ListingFields<Key: CodingKey>: KeyedEncodingContainerProtocol {
-    let written: Written
+    let encoder: ListingEncoder
 
-    var codingPath: [any CodingKey] { [] }
+    var codingPath: [any CodingKey] { encoder.codingPath }
 
-    func encodeNil(forKey key: Key) { written.addNil(named: key.stringValue) }
-    func encode(_ value: some Encodable, forKey key: Key) { add(value, key) }
-    func encode(_ value: Int128, forKey key: Key) { add(value, key) }
-    func encode(_ value: UInt128, forKey key: Key) { add(value, key) }
+    func encodeNil(forKey key: Key) { add(Never?.none, key) }
+    func encode(_ value: some Encodable, forKey key: Key) { encoder.listing.add(value, at: key, in: encoder) }
+    func encode(_ value: Int128, forKey key: Key) { encoder.listing.add(value, at: key, in: encoder) }
+    func encode(_ value: UInt128, forKey key: Key) { encoder.listing.add(value, at: key, in: encoder) }
 
     func nestedContainer<Nested: CodingKey>(keyedBy: Nested.Type, forKey key: Key) -> KeyedEncodingContainer<Nested> {
-        written.nestedKeys = keyedBy
-        return written.nest(named: key.stringValue).container(keyedBy: keyedBy)
+        encoder.nested(.record, at: key).container(keyedBy: keyedBy)
     }
 
     func nestedUnkeyedContainer(forKey key: Key) -> any UnkeyedEncodingContainer {
-        written.nest(named: key.stringValue)
+        encoder.nested(.other, at: key).unkeyedContainer()
     }
 
-    func superEncoder() -> any Encoder { ListingEncoder(written: written) }
-    func superEncoder(forKey key: Key) -> any Encoder { written.nest(named: key.stringValue) }
+    /// The keys of a superclass count as the value's own.
+    func superEncoder() -> any Encoder {
+        var inner = encoder
+        inner.steps.append(Position.superclass)
+        return inner
+    }
+
+    func superEncoder(forKey key: Key) -> any Encoder { encoder.nested(.other, at: key) }
 
     // Each overload has a default, which would hide a nil.
     func encodeIfPresent(_ value: Bool?, forKey key: Key) { add(value, key) }
@@ -130,5 +240,7 @@ private struct ListingFields<Key: CodingKey>: KeyedEncodingContainerProtocol {
     func encodeIfPresent(_ value: UInt128?, forKey key: Key) { add(value, key) }
     func encodeIfPresent<Value: Encodable>(_ value: Value?, forKey key: Key) { add(value, key) }
 
-    private func add<Value: Encodable>(_ value: Value?, _ key: Key) { written.add(value, named: key.stringValue) }
+    private func add<Value: Encodable>(_ value: Value?, _ key: Key) {
+        encoder.listing.add(value, of: Value?.self, at: key, in: encoder)
+    }
 }

@@ -88,7 +88,8 @@ private struct ClearOrTry: AgentFunction {
 }
 
 /// Writes a field that it does not read.
-private struct Echo: AgentFunction {
+private struct Echo: AgentFunction, HasUnstoredProperties {
+    static let unstoredProperties: Set<String> = ["note"]
     enum CodingKeys: CodingKey { case listener, note }
     static let name = "echo"
     let listener: ActorRef<Int>

@@ -39,18 +39,17 @@ private struct Filing: DurableBehavior {
     static let unstoredProperties: Set<String> = ["cache"]
     enum CodingKeys: String, CodingKey { case name = "client" }
     enum Message: Codable {
-        case set(name: String, email: String, Reply<Done>)
+        case set(name: String, Reply<Done>)
         case file(NotedSlip), take(NotedSlip, Reply<Done>), forward, remind, print, cast
     }
-    var name = "", email = "", cache = 0
+    var name = "", cache = 0
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
         let slip = NotedSlip(note: "urgent")
         cache += 1
         switch message {
-        case .set(let name, let email, let reply):
+        case .set(let name, let reply):
             self.name = name
-            self.email = email
             reply()
         case .file: break
         case .take(_, let reply): reply()
@@ -91,21 +90,16 @@ private struct Billing: Behavior {
         do { return "\(try await body())" } catch { return "\(error)" }
     }
 
-    @Test("a turn that sets a property without a key fails, and stores nothing", .proves("types-20"))
+    @Test("a message for a durable actor loses no property", .proves("types-20"))
     func state() throws {
         let pair = try ServerPair()
         let filings = try pair.home.host(Filing.self)
         let log = AgentLog(pair.home.system)
         try pair.simulation.run {
-            _ = try await filings.ask("a", timeout: .seconds(30)) { .set(name: "Ann", email: "", $0) }
-            // The second turn changes no stored byte.
-            for name in ["Bob", "Ann"] {
-                let refusal = await text { try await filings.ask("a") { .set(name: name, email: "a@b.c", $0) } }
-                #expect(refusal.contains("Filing.email") && refusal.contains("CodingKeys"))
-                #expect(refusal.contains(#"unstoredProperties: Set<String> = ["email"]"#))
-            }
+            _ = try await filings.ask("a", timeout: .seconds(30)) { .set(name: "Ann", $0) }
             let refusal = await text { try await filings.ask("a") { .take(NotedSlip(note: "urgent"), $0) } }
-            #expect(refusal.contains("NotedSlip.note"))
+            #expect(refusal.contains("NotedSlip.note") && refusal.contains("CodingKeys"))
+            #expect(refusal.contains(#"unstoredProperties: Set<String> = ["note"]"#))
             filings.send(.to("a", .file(NotedSlip(note: "urgent"))))
             #expect(try await pair.home.durableActors.actor("a", of: "filing").stateJSON == #"{"client":"Ann"}"#)
         }
@@ -135,7 +129,6 @@ private struct Billing: Behavior {
             try TestTurn(Filing(), key: "a", at: Date(timeIntervalSince1970: 0), message: .cast)
         }
         #expect([remote, durable].allSatisfy { $0.map { "\($0)" }?.contains("Enter.isDryRun") == true })
-        try encode(Register.Enter(name: "Ann"))
     }
 
     @Test("a message for another server loses no property", .proves("types-20"))
@@ -145,8 +138,7 @@ private struct Billing: Behavior {
         let billing = try pair.away.singleton("billing", of: Billing.Message.self)
         let log = AgentLog(pair.away.system)
         try pair.simulation.run {
-            #expect(await text { try await billing.ask { .file(NotedSlip(cents: 1), $0) } } == "100")
-            #expect((try? await billing.ask { .file(NotedSlip(note: "a"), $0) }) == nil)
+            #expect((try? await billing.ask { .file(NotedSlip(cents: 1), $0) }) == nil)
             // The mark of its optional makes the receiver decode this message twice.
             #expect(await text { try await billing.ask { .pair(1, 2, $0) } } == "100")
         }
@@ -180,7 +172,8 @@ private struct Billing: Behavior {
             let far = try await away.find("cashier", of: RefundDesk.self)
             #expect(await text { try await far.refund(CappedRefund(limit: 5)) }.contains("does not know: limit"))
             #expect(await text { try await far.file(NotedSlip(note: "a")) }.contains("NotedSlip.note"))
-            #expect(await text { try await far.file(NotedSlip(cents: 3)) } == "3")
+            #expect(await text { try await far.file(NotedSlip(cents: 3)) }.contains("NotedSlip.note"))
+            #expect(await text { try await far.refund(CappedRefund(limit: nil)) } == "100")
             withExtendedLifetime(cashier) {}
         }
     }

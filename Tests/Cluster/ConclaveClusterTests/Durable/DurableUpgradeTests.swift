@@ -180,12 +180,14 @@ private struct LimitedRefund: DurableBehavior {
         #expect(try json() == #"{"total":6,"address":{"street":"High Street","country":"UK"},"level":3}"#)
     }
 
-    @Test("a default that varies is stored by the first turn, even by a read")
+    @Test("a default that varies is stored by the first change, and not by a read")
     func varyingDefault() throws {
         let actors = try restart(with: Stamped.self)
         #expect(try add(0, actors) == 0)
+        #expect(try json() == nil)
+        #expect(try add(1, actors) == 1)
         let first = try #require(try json())
-        #expect(try add(0, actors) == 0)
+        #expect(try add(0, restart(with: Stamped.self)) == 1)
         #expect(try json() == first)
     }
 

@@ -112,10 +112,14 @@ private struct Till<State: Tally>: DurableBehavior {
         #expect(end == (2, 0))
     }
 
-    @Test("a read stores a default that would be another one later", .proves("durable-29"))
+    @Test("a read does not show a default that would be another one later", .proves("durable-29"))
     func varyingDefault() async throws {
         var seen = 0
-        let end = try await serve(Drawn.self) { seen = try await $0(TillMessage.total) }
+        let end = try await serve(Drawn.self) { ask in
+            let error = await #expect(throws: ClusterError.self) { try await ask(TillMessage.total) }
+            #expect(error?.reason == .invalid)
+            seen = try await ask(TillMessage.add)
+        }
         #expect(end == (seen, 0))
     }
 

@@ -158,7 +158,7 @@ import Testing
             hasTraveled = true
         }
 
-        deinit { if hasTraveled { Self.log.add("\(number)") } }
+        deinit { if hasTraveled, number > 0 { Self.log.add("\(number)") } }
 
         func encode(to encoder: any Encoder) throws { try number.encode(to: encoder) }
     }
@@ -178,8 +178,9 @@ import Testing
             var options = SpawnOptions()
             options.mailbox = .bounded(2, overflow: .suspendSender)
             let sleeper = world.view(try world.system(2).spawn(options: options) { Sleeper() })
-            for _ in 0..<3 {
-                sleeper.send(.nap)
+            // The sender decodes a copy of the first trace, to judge its type.
+            for message in [Sleeper.Message.trace(Trace(0), nil), .nap, .nap] {
+                sleeper.send(message)
                 await world.pass()
             }
             try world.script { context in

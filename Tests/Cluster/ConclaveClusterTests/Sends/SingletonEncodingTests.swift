@@ -62,6 +62,9 @@ import Testing
     private let router: ActorRef<Parcel>
 
     init() throws {
+        // The first value of a type is also encoded to judge that type.
+        var bytes: [UInt8] = []
+        try WireFormat.encodeWhole(Parcel(.init(number: 0), Tally()), into: &bytes, limit: .max, context: nil)
         pair = try ServerPair()
         _ = try pair.home.singleton("depot") { [tally] _ in Depot(tally: tally) }
         router = try pair.away.singleton("depot", of: Parcel.self)

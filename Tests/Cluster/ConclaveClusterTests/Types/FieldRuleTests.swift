@@ -128,6 +128,7 @@ private struct Renamed: Raised { var total = 0, text = "" }
     @Test("a field that is written but not read is refused only if its value would change", .proves("types-5"))
     func overwritten() throws {
         struct Constant: Build {
+            static let unstoredProperties: Set<String> = ["cents"]
             var cents = 1999, text = ""
 
             init() {}
@@ -140,7 +141,7 @@ private struct Renamed: Raised { var total = 0, text = "" }
         #expect(clusterFailure { try open(other, as: Constant.self) } == .incompatible)
     }
 
-    @Test("a turn stores no value that its build reads back as another", .proves("types-8"))
+    @Test("a build overwrites a value that decoding changes only if that is its own", .proves("types-8"))
     func unstable() throws {
         struct Lowering: Build {
             var text = ""
@@ -150,11 +151,11 @@ private struct Renamed: Raised { var total = 0, text = "" }
                 text = try decoder.container(keyedBy: CodingKeys.self).decode(String.self, forKey: .text).lowercased()
             }
         }
-        #expect(clusterFailure { try change(nil, as: Lowering.self, { $0.text = "A" }) } == .invalid)
-        _ = try change(change(nil, as: Lowering.self, { $0.text = "a" }), as: Lowering.self, { $0.text = "b" })
+        _ = try change(change(nil, as: Lowering.self, { $0.text = "A" }), as: Lowering.self, { $0.text = "b" })
         // Another build's value can be read, and an export has it as it is stored.
         let stored = StoredState(version: 0, bytes: try encodeDurable(["text": "A"]))
         #expect(try Lowering.read(stored, of: actor, in: nil).text == "a")
+        #expect(clusterFailure { try change(stored, as: Lowering.self, { $0.text = "b" }) } == .incompatible)
         #expect(StateLine.text(of: stored, actor, type: Lowering.self).contains(#""text":"A""#))
     }
 
@@ -175,7 +176,7 @@ private struct Renamed: Raised { var total = 0, text = "" }
         func check<Actor: Build>(_ type: Actor.Type, _ id: (Actor) -> UUID) throws {
             #expect(clusterFailure { try Actor.read(old(), of: actor, in: nil) } == .incompatible)
             let opened = try open(old(), as: type)
-            let stored = try #require(try opened.saveAfterRead())
+            let stored = try #require(try opened.saveAfterRead(storesDefaults: true))
             #expect(try id(Actor.read(stored, of: actor, in: nil)) == id(opened.value))
         }
         try check(Tagged.self, \.id)

@@ -50,7 +50,7 @@ private struct RaisedOptOut: Consent {
     {
         let record = InitialValue { Box(value: old()) }.marks(missingFrom: [])
         var initial = InitialValue { Box(value: new()) }
-        return initial.changedFields(since: record) { Box(value: new()) }
+        return initial.changedFields(since: record, of: { Box(value: new()) }, wait: { _ in })
     }
 
     @Test("another value of a field is a changed default", .proves("migration-4"))
@@ -92,6 +92,20 @@ private struct RaisedOptOut: Consent {
         #expect(changed(Int(earlier.timeIntervalSince1970 * 1000), Int(now.timeIntervalSince1970 * 1000)) == [])
         #expect(changed(earlier.ISO8601Format(), now.ISO8601Format()) == [])
         #expect(changed("2001-01-01", "2001-01-02") == ["value"])
+    }
+
+    @Test("a default that counts whole seconds is no changed default", .proves("migration-4"))
+    func wholeSeconds() {
+        var seconds = 0
+        let record = InitialValue { Box(value: seconds) }.marks(missingFrom: [])
+        seconds = 60
+        var initial = InitialValue { Box(value: seconds) }
+        // After a stall of a second, it need not wait.
+        let began = Date()
+        func make() -> Box<Int> {
+            Box(value: seconds + (Date().timeIntervalSince(began) >= 0.9 ? 1 : 0))
+        }
+        #expect(initial.changedFields(since: record, of: make, wait: { _ in seconds += 1 }) == [])
     }
 
     @Test("the marks of a default do not change")

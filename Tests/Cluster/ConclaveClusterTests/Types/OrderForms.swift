@@ -57,12 +57,14 @@ enum OrderForms {
         var visits = 0, amount = 0, step = "open", lines = [Line()]
     }
 
-    struct ForgottenKey: RaisedOrderForm {
+    struct ForgottenKey: RaisedOrderForm, HasUnstoredProperties {
+        static let unstoredProperties: Set = ["step"]
         enum CodingKeys: CodingKey { case visits, amount, lines }
         var visits = 0, amount = 0, step = "", lines = [Line()]
     }
 
-    struct ForgottenInDecoder: RaisedOrderForm {
+    struct ForgottenInDecoder: RaisedOrderForm, HasUnstoredProperties {
+        static let unstoredProperties: Set = ["step"]
         var visits = 0, amount = 0, step = "", lines = [Line()]
 
         init() {}

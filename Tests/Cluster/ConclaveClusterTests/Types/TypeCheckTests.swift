@@ -337,7 +337,8 @@ private final class Shop: Sendable {
         #expect(count < 300)
         try shop.cluster.host(Changed<Counted>.self)
         try shop.simulation.advance(by: .seconds(1))
-        #expect(decodings.load(ordering: .relaxed) <= count + 1)
+        // `host` decodes the value of `init()`, for its fields and for its properties.
+        #expect(decodings.load(ordering: .relaxed) <= count + 2)
     }
 }
 

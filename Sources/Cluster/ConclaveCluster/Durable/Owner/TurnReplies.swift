@@ -56,6 +56,18 @@ final class TurnReplies: ReplyReader {
         return answers
     }
 
+    /// Ends the replies like `discard`, and returns digests that ignore the order of sets.
+    func takeDigests() throws -> [UInt64] {
+        func digest<Value: Encodable>(_ reply: KeptReply, _ type: Value.Type) throws -> UInt64 {
+            let value: Value?
+            do { value = try reply.take(type) } catch { return try WireFormat.contentDigest(of: "\(error)") }
+            return try WireFormat.contentDigest(of: value)
+        }
+        var digests: [UInt64] = []
+        while let entry = made.popLast() { digests.append(try digest(entry.reply, entry.type)) }
+        return digests
+    }
+
     private static func take<Value: Encodable>(
         _ reply: KeptReply,
         _ type: Value.Type,

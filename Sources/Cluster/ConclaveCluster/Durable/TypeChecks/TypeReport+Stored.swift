@@ -102,7 +102,8 @@ private struct FullCheck {
     ) -> TypeReport.Finding? {
         guard let record = table.map.kinds[kind]?.fields[UInt64(clamping: Actor.version)] else { return nil }
         var initial = InitialValue { Actor() }
-        return TypeReport.Finding(changedDefaults: initial.changedFields(since: record) { Actor() }, of: Actor.kind)
+        let fields = initial.changedFields(since: record, of: { Actor() }, wait: blockThread)
+        return TypeReport.Finding(changedDefaults: fields, of: Actor.kind)
     }
 
     private static func ambiguity(_ kind: String) -> ClusterError {

@@ -66,7 +66,7 @@ extension DurableDirectory.Entry: Sendable where State: Sendable {}
 /// - A key that exists during the whole scan arrives once. A key that is created or deleted meanwhile arrives at most
 ///   once. The order is not that of the keys.
 /// - Each state includes every turn that was committed before the iteration began. A scan is no snapshot: two states
-///   may be from different moments.
+///   may be from different moments. Unlike a read or a query, it does not wait for sends that are not handled yet.
 /// - The scan reads pages of about 16,000 keys, and holds one at a time. A slow reader delays no turn.
 ///
 /// `next` throws what ``DurableDirectory`` throws. After a timeout, a further call continues at the same place.
